@@ -1,5 +1,5 @@
 /// A round-robin queue in which a client with a lot of work delays only itself.
-package struct TurnQueue<Client: Hashable, Work> {
+package struct FairQueue<Client: Hashable, Work> {
     /// The maximum number of queued entries per client.
     private let limit: Int
     private var waiting: [Client: [Work]] = [:]
@@ -36,4 +36,4 @@ package struct TurnQueue<Client: Hashable, Work> {
     }
 }
 
-extension TurnQueue: Sendable where Client: Sendable, Work: Sendable {}
+extension FairQueue: Sendable where Client: Sendable, Work: Sendable {}

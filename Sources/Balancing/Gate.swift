@@ -4,7 +4,7 @@ import Synchronization
 ///
 /// Pointing at the counter, and not at the object that owns it, keeps reference counting off the request path; the
 /// ``PickTable`` holds the objects. Sendable because the pointer never changes and leads to an atomic.
-struct Gate: @unchecked Sendable {
+struct BackendSlot: @unchecked Sendable {
     let counter: UnsafeMutablePointer<Atomic<Int>>
     /// 1 / weight, or infinity without a weight.
     let reciprocalWeight: Float

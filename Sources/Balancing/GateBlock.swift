@@ -4,7 +4,7 @@ import Synchronization
 ///
 /// Unused lanes have a zero counter, an infinite reciprocal weight and an invalid index, so their score is infinite.
 /// Sendable because the pointers never change and point to atomics.
-struct GateBlock: @unchecked Sendable {
+struct BackendSlotBlock: @unchecked Sendable {
     /// The counter that lanes without a backend point at.
     private static let nobody = PaddedCounter(repeating: 0)
 
@@ -18,7 +18,7 @@ struct GateBlock: @unchecked Sendable {
     /// Creates a block from up to eight slots and their configured indices.
     ///
     /// Nil leaves a lane unused.
-    init(_ gates: [Gate?], configured: [Int]) {
+    init(_ gates: [BackendSlot?], configured: [Int]) {
         func counter(_ lane: Int) -> Counter {
             lane < gates.count ? gates[lane]?.counter ?? Self.nobody.address : Self.nobody.address
         }
@@ -35,7 +35,7 @@ struct GateBlock: @unchecked Sendable {
 
     /// `(in flight + 1) / weight` for each lane; infinite for those that are at their limit or were tried.
     @inline(__always)
-    func scores(tried: Tried, hasLimits: Bool) -> SIMD8<Float> {
+    func scores(tried: TriedIndices, hasLimits: Bool) -> SIMD8<Float> {
         let inFlight = inFlight
         var scores = SIMD8<Float>(inFlight &+ 1) * reciprocalWeights
         if hasLimits { scores.replace(with: .infinity, where: inFlight .>= limits) }

@@ -2,7 +2,7 @@
 ///
 /// It omits health and configured order, so every node builds the same table and health changes need no rebuild. Tables
 /// identify a backend by its rank in this list.
-struct HashRoster: Sendable, Equatable {
+struct HashBackendList: Sendable, Equatable {
     struct Entry: Sendable, Equatable {
         var name: String
         var weight: Int
@@ -14,12 +14,12 @@ struct HashRoster: Sendable, Equatable {
     let entries: [Entry]
 
     /// Returns the list of backends with a nonzero weight, and the configured index of each rank.
-    static func make(_ backends: [PickTable.Backend]) -> (roster: HashRoster, indices: [UInt32]) {
+    static func make(_ backends: [PickTable.Backend]) -> (roster: HashBackendList, indices: [UInt32]) {
         let indices = backends.indices
             .filter { backends[$0].weight > 0 }
             .sorted { backends[$0].name.utf8.lexicographicallyPrecedes(backends[$1].name.utf8) }
         let entries = indices.map { Entry(name: backends[$0].name, weight: backends[$0].weight) }
-        return (HashRoster(entries: entries), indices.map { UInt32($0) })
+        return (HashBackendList(entries: entries), indices.map { UInt32($0) })
     }
 
     var weights: [Int] { entries.map(\.weight) }

@@ -4,7 +4,7 @@
 struct HashTables: Sendable {
     /// Maps a key's hash to a rank in the ``HashBackendList``.
     let mapping: Mapping
-    private let roster: HashRoster?
+    private let roster: HashBackendList?
     /// The configured index of each rank.
     let rankIndices: [UInt32]
     /// A hash of each rank's name, for rendezvous hashing.
@@ -13,7 +13,7 @@ struct HashTables: Sendable {
     enum Mapping: Sendable {
         case nothing
         case alias(AliasTable)
-        case rendezvous(Rendezvous)
+        case rendezvous(RendezvousTable)
         case maglev(MaglevTable)
     }
 
@@ -23,7 +23,7 @@ struct HashTables: Sendable {
             (mapping, roster, rankIndices, rankHashes) = (.nothing, nil, [], [])
             return
         }
-        let (roster, indices) = HashRoster.make(backends)
+        let (roster, indices) = HashBackendList.make(backends)
         self.roster = roster
         rankIndices = indices
         rankHashes = roster.entries.map { XXH64.hash($0.name) }
@@ -33,7 +33,7 @@ struct HashTables: Sendable {
             case (.ipHash, .alias(let table)): .alias(table)
             case (.ipHash, _): .alias(AliasTable(weights: roster.weights))
             case (.consistentHash, .rendezvous(let table)): .rendezvous(table)
-            case (.consistentHash, _): .rendezvous(Rendezvous(roster, names: rankHashes))
+            case (.consistentHash, _): .rendezvous(RendezvousTable(roster, names: rankHashes))
             case (.maglev, .maglev(let table)): .maglev(table)
             default: .maglev(MaglevTable(roster))
             }

@@ -20,7 +20,7 @@ struct MaglevTable: Sendable {
     var count: Int { ranks.count }
 
     /// Builds the table in O(slots * log(slots)) on average.
-    init(_ roster: HashRoster) {
+    init(_ roster: HashBackendList) {
         guard let heaviest = roster.entries.map(\.weight).max() else {
             ranks = []
             return

@@ -1,5 +1,5 @@
 /// The result of choosing a backend for a request.
-package enum Pick: Sendable, Equatable {
+package enum PickResult: Sendable, Equatable {
     /// The backend with this index, whose in-flight counter already counts the request.
     ///
     /// The caller must call ``PickTable/release(_:)`` once, on this table or a later one with the same ``BackendLoad``.

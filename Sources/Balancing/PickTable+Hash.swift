@@ -6,22 +6,22 @@ import Base
 /// send a key to the same backend, and when a backend is missing, only its own keys move.
 extension PickTable {
     /// Consistent hashing: the key's owner, or the next best backend if that cannot take the request.
-    func acquireByRendezvous(key: UInt64, tried: Tried) -> Pick {
+    func acquireByRendezvous(key: UInt64, tried: TriedIndices) -> PickResult {
         guard case .rendezvous(let table) = tables.mapping else { return exhausted(tried: tried) }
-        let hash = Mixing.mix(key)
-        guard let owner = table.owner(of: Rendezvous.Key(hash)) else { return exhausted(tried: tried) }
+        let hash = HashMixer.mix(key)
+        guard let owner = table.owner(of: RendezvousTable.Key(hash)) else { return exhausted(tried: tried) }
         let index = Int(tables.rankIndices[owner])
         return tryAcquire(index, tried: tried) ? .backend(index) : acquireByRendezvous(hash: hash, tried: tried)
     }
 
     /// ip_hash and Maglev: the key's entry in the table; if that cannot take the request, the entry of its next hash.
-    func acquireByProbing(key: UInt64, tried: Tried) -> Pick {
+    func acquireByProbing(key: UInt64, tried: TriedIndices) -> PickResult {
         guard !tables.rankIndices.isEmpty else { return exhausted(tried: tried) }
-        var hash = Mixing.mix(key)
+        var hash = HashMixer.mix(key)
         for _ in 0..<Self.probesMax {
             let index = Int(tables.rankIndices[rank(of: hash)])
             if tryAcquire(index, tried: tried) { return .backend(index) }
-            hash = Mixing.mix(hash)
+            hash = HashMixer.mix(hash)
         }
         return acquireByRendezvous(hash: hash, tried: tried)
     }
@@ -38,14 +38,14 @@ extension PickTable {
     }
 
     /// Rendezvous hashing over all backends with a weight that can take the request.
-    private func acquireByRendezvous(hash: UInt64, tried: Tried) -> Pick {
-        acquireByRendezvous(key: Rendezvous.Key(hash), names: tables.rankHashes, tried: tried) {
+    private func acquireByRendezvous(hash: UInt64, tried: TriedIndices) -> PickResult {
+        acquireByRendezvous(key: RendezvousTable.Key(hash), names: tables.rankHashes, tried: tried) {
             Int(tables.rankIndices[$0])
         }
     }
 
     /// Rendezvous hashing over all backends that can take the request; `index` returns the backend for a position in `names`.
-    func acquireByRendezvous(key: Rendezvous.Key, names: [UInt64], tried: Tried, index: (Int) -> Int) -> Pick {
+    func acquireByRendezvous(key: RendezvousTable.Key, names: [UInt64], tried: TriedIndices, index: (Int) -> Int) -> PickResult {
         while true {
             var best: Int?
             var bestScore = Float.infinity
@@ -54,7 +54,7 @@ extension PickTable {
                 guard gates.indices.contains(index), !tried.contains(index) else { continue }
                 let gate = gates[index]
                 guard gate.inFlight < Int(limit(index)) else { continue }
-                let score = Rendezvous.score(key.number(name), reciprocalWeight: reciprocalWeights[index])
+                let score = RendezvousTable.score(key.number(name), reciprocalWeight: reciprocalWeights[index])
                 if score < bestScore { (best, bestScore) = (index, score) }
             }
             guard let best else { return exhausted(tried: tried) }

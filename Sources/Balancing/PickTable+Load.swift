@@ -6,7 +6,7 @@ extension PickTable {
     ///
     /// Returns nil, changing no counter, if none is available.
     @inline(__always)
-    func acquire(inFar isFar: Bool, random: inout FastGenerator, tried: Tried) -> Int? {
+    func acquire(inFar isFar: Bool, random: inout FastGenerator, tried: TriedIndices) -> Int? {
         switch (algorithm, isFar) {
         case (.roundRobin, false): acquireInTurn(from: near, random: &random, tried: tried)
         case (.roundRobin, true): acquireInTurn(from: far, random: &random, tried: tried)
@@ -27,7 +27,7 @@ extension PickTable {
     /// Under light load, the heaviest backend always has the lowest `(in flight + 1) / weight`, which would starve the
     /// others. With cluster targets, ``TieBreaker`` serves the same purpose.
     @inline(__always)
-    private func acquireIdle(from tier: borrowing Tier, random: inout FastGenerator, tried: Tried) -> Int? {
+    private func acquireIdle(from tier: borrowing ZoneTier, random: inout FastGenerator, tried: TriedIndices) -> Int? {
         guard let table = tier.draw, !table.isEmpty, reader?.isCoordinated != true else { return nil }
         let position = table.draw(random.next())
         guard tier.usable.gates[position].inFlight == 0 else { return nil }
@@ -39,7 +39,7 @@ extension PickTable {
     ///
     /// The turns of a backend that cannot take the request are skipped; the others keep theirs.
     @inline(__always)
-    private func acquireInTurn(from tier: borrowing Tier, random: inout FastGenerator, tried: Tried) -> Int? {
+    private func acquireInTurn(from tier: borrowing ZoneTier, random: inout FastGenerator, tried: TriedIndices) -> Int? {
         guard let turns = tier.schedule?.turns, !turns.isEmpty else { return nil }
         for _ in 0..<Self.attemptsMax {
             let turn = cursor.next(tier.isFar ? .far : .near) % UInt64(turns.count)
@@ -56,7 +56,7 @@ extension PickTable {
     /// choose a light one. With a ``TargetBoard`` the loads are those of all nodes, as far as known. Two random draws differ from
     /// node to node, so outdated counts do not send all nodes to the same backend.
     @inline(__always)
-    private func acquireBetterOfTwo(from tier: borrowing Tier, random: inout FastGenerator, tried: Tried) -> Int? {
+    private func acquireBetterOfTwo(from tier: borrowing ZoneTier, random: inout FastGenerator, tried: TriedIndices) -> Int? {
         guard let table = tier.draw, !table.isEmpty else { return nil }
         for _ in 0..<Self.attemptsMax {
             let first = table.draw(random.next())
@@ -72,10 +72,10 @@ extension PickTable {
 
     /// Least connections by the cluster's targets if there are any, otherwise by this node's own counts.
     private func acquireByTarget(
-        _ board: BoardReader,
-        from tier: borrowing Tier,
+        _ board: SharedTargetsReader,
+        from tier: borrowing ZoneTier,
         random: inout FastGenerator,
-        tried: Tried
+        tried: TriedIndices
     ) -> Int? {
         if board.isCoordinated, algorithm == .leastConnections {
             while let index = targets.least(inFar: tier.isFar, board: board, random: &random, tried: tried) {
@@ -90,14 +90,14 @@ extension PickTable {
     ///
     /// The other algorithms of this file fall back to it when their own candidates run out, since it sees every backend.
     @inline(__always)
-    private func acquireLeastLoaded(from tier: borrowing Tier, random: inout FastGenerator, tried: Tried) -> Int? {
+    private func acquireLeastLoaded(from tier: borrowing ZoneTier, random: inout FastGenerator, tried: TriedIndices) -> Int? {
         guard let reader else { return acquireByOwnCounts(from: tier, random: &random, tried: tried) }
         return acquireByTarget(reader, from: tier, random: &random, tried: tried)
     }
 
     /// Picks the backend with the lowest local `(in flight + 1) / weight`, breaking ties at random.
     @inline(__always)
-    private func acquireByOwnCounts(from tier: borrowing Tier, random: inout FastGenerator, tried: Tried) -> Int? {
+    private func acquireByOwnCounts(from tier: borrowing ZoneTier, random: inout FastGenerator, tried: TriedIndices) -> Int? {
         // Another event loop may take a backend's last free slot between the scan and the acquire. The next scan then
         // sees the new count.
         while let position = tier.usable.leastLoaded(random: &random, tried: tried) {
@@ -110,7 +110,7 @@ extension PickTable {
     /// Least connections with dynamic limits.
     ///
     /// Scans one backend at a time, since the vectors hold only the fixed limits.
-    private func acquireWithinLimits(from tier: borrowing Tier, random: inout FastGenerator, tried: Tried) -> Int? {
+    private func acquireWithinLimits(from tier: borrowing ZoneTier, random: inout FastGenerator, tried: TriedIndices) -> Int? {
         while true {
             var (least, chosen, ties) = (Float.infinity, -1, 1)
             for position in tier.usable.gates.indices {

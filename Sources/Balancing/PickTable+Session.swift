@@ -7,7 +7,7 @@ extension PickTable {
     ///
     /// A backend that accepts no new work may still serve its sessions, up to `max_connections`. On success the caller
     /// must call ``release(_:)`` once.
-    package func acquire(session index: Int, tried: Tried = Tried()) -> Bool {
+    package func acquire(session index: Int, tried: TriedIndices = TriedIndices()) -> Bool {
         guard gates.indices.contains(index), !tried.contains(index) else { return false }
         if gates[index].limit > 0 { return tryAcquire(index, tried: tried) }
         guard sessionLimits.indices.contains(index), sessionLimits[index] > 0 else { return false }
@@ -18,8 +18,8 @@ extension PickTable {
     ///
     /// Nodes that agree on the usable backends pick the same one (Thaler and Ravishankar, 1998). `nameHashes` has the
     /// hash of each backend's name.
-    package func acquire(key: UInt64, nameHashes: [UInt64], tried: Tried = Tried()) -> Pick {
-        let pick = acquireByRendezvous(key: Rendezvous.Key(key), names: nameHashes, tried: tried) { $0 }
+    package func acquire(key: UInt64, nameHashes: [UInt64], tried: TriedIndices = TriedIndices()) -> PickResult {
+        let pick = acquireByRendezvous(key: RendezvousTable.Key(key), names: nameHashes, tried: tried) { $0 }
         guard pick == .none, let spare else { return pick }
         return spare.acquire(key: key, nameHashes: nameHashes, tried: tried)
     }

@@ -71,10 +71,10 @@ package final class PickTable: Sendable {
     /// The round-robin position, shared across successive tables.
     package let cursor: RoundRobinCursor
     /// The cluster's targets and limits; nil for a node that follows its own counts.
-    package let board: TargetBoard?
+    package let board: SharedTargets?
 
     /// All backends in configured order; unusable ones have a limit of 0.
-    let gates: [Gate]
+    let gates: [BackendSlot]
     /// Each backend's reciprocal weight, ignoring ``Backend/share`` so that keys are not remapped temporarily.
     let reciprocalWeights: [Float]
     /// The in-flight limit of each backend that serves only existing sessions.
@@ -82,16 +82,16 @@ package final class PickTable: Sendable {
     /// Empty if there is no such backend.
     let sessionLimits: [Int32]
     /// The usable backends in this node's zone, or all usable backends without zones.
-    let near: Tier
+    let near: ZoneTier
     /// The usable backends of other zones.
-    let far: Tier
+    let far: ZoneTier
     private let hasFar: Bool
     /// The share of requests that the near tier is offered first; 1 without a far tier.
     let plan: ZonePlan
     let tables: HashTables
     /// Set only for least connections with a board.
     let targets: TargetBlocks
-    let reader: BoardReader?
+    let reader: SharedTargetsReader?
     /// The table of standby backups, if any, used once a request has tried all active backends.
     let spare: PickTable?
     /// Keeps alive the counters that the slots point at.
@@ -114,7 +114,7 @@ package final class PickTable: Sendable {
         backends: [Backend],
         reusing previous: PickTable? = nil,
         cursor: RoundRobinCursor? = nil,
-        board: TargetBoard? = nil,
+        board: SharedTargets? = nil,
         spares: [Backend]? = nil
     ) {
         precondition(backends.allSatisfy { 0...Self.weightMax ~= $0.weight }, "weight must be 0 to 256")
@@ -123,7 +123,7 @@ package final class PickTable: Sendable {
         self.cursor = cursor ?? previous?.cursor ?? RoundRobinCursor()
         self.board = board
         loads = backends.map(\.load)
-        let gates = backends.map { Gate($0, weight: algorithm.goesByKey ? Float($0.weight) : $0.effectiveWeight) }
+        let gates = backends.map { BackendSlot($0, weight: algorithm.goesByKey ? Float($0.weight) : $0.effectiveWeight) }
         self.gates = gates
         reciprocalWeights = backends.map { 1 / Float($0.weight) }
         let keepsSessions = backends.contains { $0.keepsSessions }
@@ -131,8 +131,8 @@ package final class PickTable: Sendable {
             keepsSessions
             ? backends.map { $0.keepsSessions ? Int32(clamping: $0.maxConnections ?? .max) : 0 } : []
         let isNear = backends.map { algorithm.goesByKey || $0.isNear }
-        near = Tier(isFar: false, algorithm, backends, gates: gates, isIncluded: isNear, previous: previous?.near)
-        far = Tier(isFar: true, algorithm, backends, gates: gates, isIncluded: isNear.map(!), previous: previous?.far)
+        near = ZoneTier(isFar: false, algorithm, backends, gates: gates, isIncluded: isNear, previous: previous?.near)
+        far = ZoneTier(isFar: true, algorithm, backends, gates: gates, isIncluded: isNear.map(!), previous: previous?.far)
         hasFar = far.usable.count > 0
         plan = ZonePlan(backends)
         tables = HashTables(algorithm, backends, previous: previous?.tables)
@@ -161,14 +161,14 @@ package final class PickTable: Sendable {
     ///   - random: The calling event loop's generator.
     ///   - tried: The backends to skip because this request already tried them.
     /// - Returns: The backend, or the reason why there is none, in which case no counter changes.
-    package func acquire(key: UInt64, random: inout FastGenerator, tried: Tried = Tried()) -> Pick {
+    package func acquire(key: UInt64, random: inout FastGenerator, tried: TriedIndices = TriedIndices()) -> PickResult {
         let pick = acquireInUse(key: key, random: &random, tried: tried)
         guard pick == .none, let spare else { return pick }
         return spare.acquire(key: key, random: &random, tried: tried)
     }
 
     @inline(__always)
-    private func acquireInUse(key: UInt64, random: inout FastGenerator, tried: Tried) -> Pick {
+    private func acquireInUse(key: UInt64, random: inout FastGenerator, tried: TriedIndices) -> PickResult {
         switch algorithm {
         case .consistentHash: return acquireByRendezvous(key: key, tried: tried)
         case .ipHash, .maglev: return acquireByProbing(key: key, tried: tried)
@@ -176,10 +176,10 @@ package final class PickTable: Sendable {
         }
         let index =
             hasFar ? acquireFromTiers(&random, tried) : acquire(inFar: false, random: &random, tried: tried)
-        return index.map(Pick.backend) ?? exhausted(tried: tried)
+        return index.map(PickResult.backend) ?? exhausted(tried: tried)
     }
 
-    private func acquireFromTiers(_ random: inout FastGenerator, _ tried: Tried) -> Int? {
+    private func acquireFromTiers(_ random: inout FastGenerator, _ tried: TriedIndices) -> Int? {
         let isFar = !cursor.staysNear(share: plan.nearShare)
         return acquire(inFar: isFar, random: &random, tried: tried)
             ?? acquire(inFar: !isFar, random: &random, tried: tried)
@@ -208,21 +208,21 @@ package final class PickTable: Sendable {
     }
 
     /// Increments a backend's in-flight count unless it was tried, is unusable or is full.
-    func tryAcquire(_ index: Int, tried: Tried) -> Bool {
+    func tryAcquire(_ index: Int, tried: TriedIndices) -> Bool {
         !tried.contains(index) && gates[index].tryAcquire(limit: limit(index))
     }
 
     /// Whether an untried backend accepts new work, even if it is currently full.
-    package func hasOther(than tried: Tried) -> Bool {
+    package func hasOther(than tried: TriedIndices) -> Bool {
         hasOtherInUse(than: tried) || spare?.hasOther(than: tried) ?? false
     }
 
-    private func hasOtherInUse(than tried: Tried) -> Bool {
+    private func hasOtherInUse(than tried: TriedIndices) -> Bool {
         usableCount > tried.count || near.usable.hasOther(than: tried) || far.usable.hasOther(than: tried)
     }
 
     /// The reason why no backend was picked.
-    func exhausted(tried: Tried) -> Pick {
+    func exhausted(tried: TriedIndices) -> PickResult {
         hasOtherInUse(than: tried) ? .full : .none
     }
 }

@@ -6,33 +6,33 @@ import Base
 /// A backend's score depends only on the key, its name and its weight. So adding, removing or reweighting a backend moves only
 /// the keys that it gains or loses. With a ring of points, the number of points has to be chosen, and keys of all backends move
 /// when that changes.
-struct Rendezvous: Sendable {
+struct RendezvousTable: Sendable {
     /// Backends of equal weight.
     ///
     /// The highest hash wins within a group, so logarithms are needed only between groups.
-    private struct Class: Sendable {
+    private struct WeightGroup: Sendable {
         /// The group's positions in `names`.
         var places: Range<Int>
         var reciprocalWeight: Float
     }
 
-    private let classes: [Class]
+    private let classes: [WeightGroup]
     private let names: [UInt64]
     /// The backends' ranks, by position in `names`.
     private let ranks: [UInt32]
 
     /// Builds the table from the backends and their name hashes.
-    init(_ roster: HashRoster, names: [UInt64]) {
+    init(_ roster: HashBackendList, names: [UInt64]) {
         let weights = roster.weights
         let order = weights.indices.sorted { (weights[$0], $0) < (weights[$1], $1) }
         self.ranks = order.map { UInt32($0) }
         self.names = order.map { names[$0] }
-        var classes: [Class] = []
+        var classes: [WeightGroup] = []
         for (place, rank) in order.enumerated() {
             if place > 0, weights[order[place - 1]] == weights[rank] {
                 classes[classes.count - 1].places = classes[classes.count - 1].places.lowerBound..<place + 1
             } else {
-                classes.append(Class(places: place..<place + 1, reciprocalWeight: 1 / Float(weights[rank])))
+                classes.append(WeightGroup(places: place..<place + 1, reciprocalWeight: 1 / Float(weights[rank])))
             }
         }
         self.classes = classes
@@ -65,7 +65,7 @@ struct Rendezvous: Sendable {
         /// Creates a key from 64 well-mixed bits.
         init(_ hash: UInt64) {
             self.one = hash
-            self.other = Mixing.mix(hash)
+            self.other = HashMixer.mix(hash)
         }
 
         /// Hashes this key together with a backend's name hash.

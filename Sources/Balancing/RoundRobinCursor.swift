@@ -7,7 +7,7 @@ package final class RoundRobinCursor: Sendable {
     private let turns: PaddedCounter
 
     /// Selects the counter for the near tier, the far tier or the choice between them.
-    enum Turn: Int {
+    enum Counter: Int {
         case near, far, choice
     }
 
@@ -23,7 +23,7 @@ package final class RoundRobinCursor: Sendable {
         self.init(phase: XXH64.hash(node))
     }
 
-    func next(_ turn: Turn) -> UInt64 {
+    func next(_ turn: Counter) -> UInt64 {
         UInt64(truncatingIfNeeded: (turns.address + turn.rawValue).pointee.wrappingAdd(1, ordering: .relaxed).oldValue)
     }
 

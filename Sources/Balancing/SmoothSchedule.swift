@@ -4,7 +4,7 @@
 /// is the best possible: Tijdeman, "The chairman assignment problem", 1980. So every whole period is exact, and the
 /// turns of a heavy backend are spread out as nginx spreads them. A turn costs one lookup; nothing is computed and
 /// nothing but a cursor is written while balancing, so all event loops can share it.
-struct SmoothSchedule: Sendable {
+struct RoundRobinSchedule: Sendable {
     /// The weight index for each turn.
     ///
     /// The period is the sum of the weights divided by their GCD.

@@ -1,7 +1,7 @@
 /// The usable backends of the near or far tier (``ZonePlan``), with precomputed tables for non-hash algorithms.
 ///
 /// Without zones there is one tier.
-struct Tier: Sendable {
+struct ZoneTier: Sendable {
     /// The maximum schedule period while some weights are scaled down.
     private static let turnsMax = 1 << 16
     /// The number of steps per weight unit while some weights are scaled down.
@@ -10,7 +10,7 @@ struct Tier: Sendable {
     let isFar: Bool
     let usable: UsableBackends
     /// The round-robin schedule over the usable backends.
-    let schedule: SmoothSchedule?
+    let schedule: RoundRobinSchedule?
     /// The weighted sampler over the usable backends, for random and for least connections with unequal weights.
     let draw: AliasTable?
     private let weights: [Int]
@@ -21,16 +21,16 @@ struct Tier: Sendable {
         isFar: Bool,
         _ algorithm: BalancingAlgorithm,
         _ backends: [PickTable.Backend],
-        gates: [Gate],
+        gates: [BackendSlot],
         isIncluded: [Bool],
-        previous: Tier?
+        previous: ZoneTier?
     ) {
         self.isFar = isFar
         let chosen = backends.indices.filter { isIncluded[$0] && backends[$0].isOpen }
         usable = UsableBackends(gates, chosen: chosen)
         weights = Self.wholeWeights(backends, chosen)
         let kept = previous?.weights == weights ? previous : nil
-        schedule = algorithm == .roundRobin ? kept?.schedule ?? SmoothSchedule(weights: weights) : nil
+        schedule = algorithm == .roundRobin ? kept?.schedule ?? RoundRobinSchedule(weights: weights) : nil
         let isDrawn = algorithm == .random || algorithm == .leastConnections && weights.min() != weights.max()
         draw = isDrawn ? kept?.draw ?? AliasTable(weights: weights) : nil
     }

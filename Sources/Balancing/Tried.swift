@@ -1,7 +1,7 @@
 /// The backends that a request has already tried, so that a retry goes elsewhere.
 ///
 /// Stored inline, without allocation.
-package struct Tried: Sendable, Equatable {
+package struct TriedIndices: Sendable, Equatable {
     /// The maximum number of entries, so a request can try at most one more backend than this.
     package static let capacity = 4
 

@@ -8,15 +8,15 @@ struct UsableBackends: Sendable {
     private static let looks = 4
 
     /// One slot per backend, for scalar access.
-    let gates: [Gate]
+    let gates: [BackendSlot]
     let indices: [UInt32]
-    private let blocks: [GateBlock]
+    private let blocks: [BackendSlotBlock]
     let hasLimits: Bool
     /// The score of the heaviest backend when it is idle: the lowest possible score.
     private let floor: Float
 
     /// Packs the backends at the `chosen` configured indices.
-    init(_ all: [Gate], chosen: [Int]) {
+    init(_ all: [BackendSlot], chosen: [Int]) {
         let gates = chosen.map { all[$0] }
         self.gates = gates
         indices = chosen.map { UInt32($0) }
@@ -24,7 +24,7 @@ struct UsableBackends: Sendable {
         hasLimits = gates.contains { $0.limit != .max }
         blocks = stride(from: 0, to: chosen.count, by: 8).map { start in
             let range = start..<min(start + 8, chosen.count)
-            return GateBlock(Array(gates[range]), configured: Array(chosen[range]))
+            return BackendSlotBlock(Array(gates[range]), configured: Array(chosen[range]))
         }
     }
 
@@ -35,7 +35,7 @@ struct UsableBackends: Sendable {
         Int(indices[position])
     }
 
-    func hasOther(than tried: Tried) -> Bool {
+    func hasOther(than tried: TriedIndices) -> Bool {
         indices.contains { !tried.contains(Int($0)) }
     }
 
@@ -46,7 +46,7 @@ struct UsableBackends: Sendable {
     /// such backend with the same chance. Otherwise one pass finds the least score of each lane, how often it occurs there and
     /// where first. A random draw then picks one of the occurrences, and only if it is not the first of its lane is that lane
     /// scanned again.
-    func leastLoaded(random: inout FastGenerator, tried: Tried) -> Int? {
+    func leastLoaded(random: inout FastGenerator, tried: TriedIndices) -> Int? {
         if count > Self.scanMax {
             for _ in 0..<Self.looks {
                 let position = random.below(count)
@@ -69,7 +69,7 @@ struct UsableBackends: Sendable {
     }
 
     /// For each lane its least score, how often that occurs, and in which block first.
-    private func survey(tried: Tried) -> (least: SIMD8<Float>, ties: SIMD8<Int32>, first: SIMD8<Int32>) {
+    private func survey(tried: TriedIndices) -> (least: SIMD8<Float>, ties: SIMD8<Int32>, first: SIMD8<Int32>) {
         blocks.withUnsafeBufferPointer { blocks in
             // Local to the closure, so that the compiler can keep them in registers.
             var least = SIMD8<Float>(repeating: .infinity)
@@ -90,7 +90,7 @@ struct UsableBackends: Sendable {
     /// The position of the `number`-th occurrence of `score` after `position` in its lane.
     ///
     /// Returns the last remaining occurrence if other event loops have changed the counters.
-    private func occurrence(_ number: Int, of score: Float, after position: Int, tried: Tried) -> Int {
+    private func occurrence(_ number: Int, of score: Float, after position: Int, tried: TriedIndices) -> Int {
         var left = number
         var found = position
         for next in stride(from: position + 8, to: gates.count, by: 8) where left > 0 {
@@ -102,7 +102,7 @@ struct UsableBackends: Sendable {
     }
 
     /// The score of one backend, equal to its block's.
-    private func score(_ position: Int, tried: Tried) -> Float {
+    private func score(_ position: Int, tried: TriedIndices) -> Float {
         let gate = gates[position]
         let inFlight = gate.inFlight
         guard gate.admits(inFlight), tried.isEmpty || !tried.contains(index(position)) else { return .infinity }

@@ -10,7 +10,7 @@ package struct ClusterHooks: Sendable {
     /// Called with another member's partial load report and its monotonic arrival time.
     package var onLoad: @Sendable (MemberIdentity, LoadReport, Duration) -> Void = { _, _, _ in }
     /// Called with another member's health reports, which cover only some of its backends.
-    package var onOpinions: @Sendable (MemberIdentity, [Opinion]) -> Void = { _, _ in }
+    package var onOpinions: @Sendable (MemberIdentity, [HealthReport]) -> Void = { _, _ in }
     /// Called when a member dies, leaves or restarts, which invalidates its load and health reports.
     package var onGone: @Sendable (MemberIdentity) -> Void = { _ in }
     /// The cluster's state was fetched for the first time, or there is no other member to fetch it from.
@@ -24,7 +24,7 @@ package struct ClusterHooks: Sendable {
     /// Returns this node's own DNS result for a backend name, if any.
     ///
     /// Results obtained from peers are excluded.
-    package var nameList: @Sendable (NameList.Question) -> NameList? = { _ in nil }
+    package var nameList: @Sendable (PeerLookupResult.Question) -> PeerLookupResult? = { _ in nil }
     /// Returns the response to a ``PeerQuery``, or nil if the request is invalid.
     package var onInquiry: @Sendable ([UInt8]) -> [UInt8]? = { _ in nil }
     /// Another member, given by its name, announced the hash of its certificates.
@@ -34,7 +34,7 @@ package struct ClusterHooks: Sendable {
     /// Returns this node's load at this monotonic time; called every gossip interval.
     package var sampleLoad: @Sendable (Duration) -> LoadReport = { _ in LoadReport() }
     /// Returns this node's health reports at this monotonic time; called at least every second.
-    package var sampleOpinions: @Sendable (Duration) -> [Opinion] = { _ in [] }
+    package var sampleOpinions: @Sendable (Duration) -> [HealthReport] = { _ in [] }
 
     package init() {}
 }

@@ -130,7 +130,7 @@ package final class ClusterService: Service {
     // MARK: Node interface
 
     /// Announces a change in this node's metadata.
-    package func setFacts(_ facts: NodeFacts) {
+    package func setFacts(_ facts: MemberMetadata) {
         let runner = self.runner
         self.eventLoop.execute {
             runner.facts = facts
@@ -152,7 +152,7 @@ package final class ClusterService: Service {
     ///   - expiry: The expiry in milliseconds since 1970, or nil for none.
     /// - Returns: False if there are too many overrides or the service is not running.
     @discardableResult
-    package func decide(_ subject: Decision.Subject, value: UInt32?, expiry: UInt64? = nil) async -> Bool {
+    package func decide(_ subject: BackendOverride.Subject, value: UInt32?, expiry: UInt64? = nil) async -> Bool {
         let runner = self.runner
         let isHeld = try? await self.eventLoop.submit {
             guard runner.life == .running else { return false }
@@ -163,7 +163,7 @@ package final class ClusterService: Service {
     }
 
     /// The active overrides, sorted by subject.
-    package func decisions() async -> [Decision] {
+    package func decisions() async -> [BackendOverride] {
         let runner = self.runner
         return (try? await runner.eventLoop.submit { runner.view?.decisions ?? [] }.get()) ?? []
     }
@@ -171,7 +171,7 @@ package final class ClusterService: Service {
     /// Waits until all overrides of a kind are on disk.
     ///
     /// Returns an error message if they could not be saved.
-    package func whenKept(_ kind: Decision.Kind) async -> String? {
+    package func whenKept(_ kind: BackendOverride.Kind) async -> String? {
         let runner = self.runner
         return (try? await runner.eventLoop.flatSubmit { runner.keeper.whenKept(kind) }.get()) ?? nil
     }
@@ -205,7 +205,7 @@ package final class ClusterService: Service {
 /// Operator commands other than overrides.
 extension ClusterService {
     /// Removes a dead or departed member from the whole cluster.
-    package func forget(_ name: String) async -> Forgetting {
+    package func forget(_ name: String) async -> ForgetMemberResult {
         let runner = self.runner
         return (try? await runner.eventLoop.submit { runner.forgetMember(name) }.get()) ?? .unavailable
     }
@@ -213,13 +213,13 @@ extension ClusterService {
     /// Checks connectivity between all members, which takes several seconds.
     ///
     /// Returns nil if this node is not in a cluster.
-    package func surveyPaths() async -> PathFindings? {
+    package func surveyPaths() async -> ConnectivitySurveyResult? {
         let runner = self.runner
         return (try? await runner.eventLoop.flatSubmit { runner.surveyPaths() }.get()) ?? nil
     }
 }
 
-extension PathFindings.Member {
+extension ConnectivitySurveyResult.Member {
     /// The address that it advertises for gossip: `10.0.0.5:7946` or `[2001:db8::5]:7946`.
     package var addressText: String { self.address.text }
 }
@@ -234,7 +234,7 @@ extension ClusterService {
     ///   - waitsLonger: Whether the timeout is four seconds instead of under one.
     /// - Returns: The replies sorted by member name, or none if this node is not in a cluster.
     package func inquire(_ question: [UInt8], of names: Set<String>? = nil, isPatient: Bool = false) async
-        -> [InquiryReply]
+        -> [PeerQueryReply]
     {
         let runner = self.runner
         let replies = runner.eventLoop.flatSubmit { runner.inquire(question, of: names, isPatient: isPatient) }
@@ -247,7 +247,7 @@ extension ClusterService {
     /// Resolves a name through other members and returns the freshest result, if any.
     ///
     /// Takes up to three seconds.
-    package func find(_ question: NameList.Question) async -> NameList? {
+    package func find(_ question: PeerLookupResult.Question) async -> PeerLookupResult? {
         let runner = self.runner
         return (try? await runner.eventLoop.flatSubmit { runner.find(question) }.get()) ?? nil
     }

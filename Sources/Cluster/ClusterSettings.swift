@@ -28,7 +28,7 @@ package struct ClusterSettings: Sendable {
     package var nodeName: String
     /// When the process began, in milliseconds since 1970.
     package var epoch: UInt64
-    package var facts: NodeFacts
+    package var facts: MemberMetadata
     /// The address for both UDP and TCP, where port 0 picks an ephemeral port.
     ///
     /// Nil for a standalone node, which only stores overrides.
@@ -55,7 +55,7 @@ package struct ClusterSettings: Sendable {
     /// Whose override files this node may adopt.
     ///
     /// Without a cluster, each instance on a host has separate overrides.
-    var heritage: DecisionKeeper.Heritage {
+    var heritage: OverridePersister.AdoptionPolicy {
         self.bindAddress != nil ? .cluster : self.facts.instance == 0 ? .formerNodes : .nobody
     }
 
@@ -65,7 +65,7 @@ package struct ClusterSettings: Sendable {
     package init(
         nodeName: String,
         epoch: UInt64,
-        facts: NodeFacts,
+        facts: MemberMetadata,
         bindAddress: SocketAddress?,
         advertise: SocketAddress? = nil,
         seeds: [Seed] = [],

@@ -4,13 +4,13 @@ extension Route {
     /// How clients authenticate: one of `basic_auth`, `forward_auth`, `jwt` and `openid`.
     package enum AuthenticationMethod: Sendable, Equatable {
         /// `basic_auth`.
-        case password(Passwords)
+        case password(BasicAuth)
         /// `forward_auth`.
         case service(ForwardAuth)
         /// `jwt`.
-        case token(Tokens)
+        case token(JWTAuth)
         /// `openid`, optionally combined with `jwt`.
-        indirect case openID(OpenID)
+        indirect case openID(OIDC)
         /// `off` on a route whose listener authenticates.
         ///
         /// The listener's identity headers are stripped from requests.
@@ -38,7 +38,7 @@ extension Route {
     }
 
     /// The `basic_auth` settings of a route or listener (RFC 7617).
-    package struct Passwords: Sendable, Equatable {
+    package struct BasicAuth: Sendable, Equatable {
         /// `users_file`: an `htpasswd` file; nil if the users are listed in ``users``.
         package var file: String?
         /// `users`: password hashes by user name.
@@ -68,15 +68,15 @@ extension Route {
         /// Which clients get login redirects, including the auth service's own; all others get 401.
         ///
         /// Default `browsers`.
-        package var signInFor = SignInFor.browsers
+        package var signInFor = LoginAudience.browsers
         /// The form of the return address passed to the login page; nil uses the path on the same host, otherwise the
         /// URL.
-        package var returnsTo: WayBack?
+        package var returnsTo: ReturnTarget?
         /// The request headers sent to the auth service, besides those that Apus adds; nil sends all.
         package var sentHeaders: [String]?
 
         /// `login_for`: which clients are redirected to the login page.
-        package enum SignInFor: String, Sendable, CaseIterable {
+        package enum LoginAudience: String, Sendable, CaseIterable {
             /// Clients that request a web page.
             case browsers
             case all
@@ -84,13 +84,13 @@ extension Route {
         }
 
         /// `return_to`.
-        package enum WayBack: String, Sendable, CaseIterable { case path, url }
+        package enum ReturnTarget: String, Sendable, CaseIterable { case path, url }
     }
 
     /// The `jwt` of a route or a listener: JSON Web Tokens (RFC 7519).
-    package struct Tokens: Sendable, Equatable {
+    package struct JWTAuth: Sendable, Equatable {
         /// Public keys as a JWK Set (RFC 7517).
-        package var keys: KeyPlace
+        package var keys: JWKSLocation
         /// Accepted issuers of tokens; empty for any issuer whose key is among ``keys``.
         package var issuers: [String]
         /// Accepted audiences, one of which a token must be for; empty for any.
@@ -107,7 +107,7 @@ extension Route {
         package var claimHeaders: [HeaderLine]
     }
 
-    package enum KeyPlace: Sendable, Equatable {
+    package enum JWKSLocation: Sendable, Equatable {
         /// `jwks_file`.
         case file(String)
         /// `jwks_url`.
@@ -115,7 +115,7 @@ extension Route {
     }
 
     /// The `cors` of a route or a listener.
-    package struct CrossOrigin: Sendable, Equatable {
+    package struct CORS: Sendable, Equatable {
         /// Allowed origins, where one `*` may match part of the host or a port; nil allows all.
         package var origins: [String]?
         /// Allowed methods; empty allows all.

@@ -10,10 +10,10 @@ extension Configuration {
         /// The absolute path of the file of tokens required from TCP clients; nil, the default, requires none.
         package var tokenFile: String?
         /// Which addresses accept commands; all by default.
-        package var commands: Commands
+        package var commands: CommandPolicy
 
         /// Which admin addresses accept commands.
-        package enum Commands: String, Sendable, CaseIterable {
+        package enum CommandPolicy: String, Sendable, CaseIterable {
             case all
             /// Unix sockets only.
             case socket
@@ -24,7 +24,7 @@ extension Configuration {
             otherAddresses: [Endpoint] = [],
             hosts: [String] = [],
             tokenFile: String? = nil,
-            commands: Commands = .all
+            commands: CommandPolicy = .all
         ) {
             self.otherAddresses = otherAddresses
             self.hosts = hosts

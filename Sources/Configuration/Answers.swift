@@ -1,7 +1,7 @@
 package import Base
 
 /// Response settings of a listener or route; a route inherits unset values from its listener.
-package struct Answers: Sendable, Equatable {
+package struct ResponseSettings: Sendable, Equatable {
     /// `error_pages`, which replace the built-in error bodies; per format, the first page matching the status is used.
     package var pages: [ErrorPage] = []
     /// `intercept_errors`: backend statuses that are also replaced by an error page; nil for none.
@@ -12,7 +12,7 @@ package struct Answers: Sendable, Equatable {
     /// `compression`; nil for none.
     @Boxed package var compression: Compression?
     /// `rewrite_back`; nil, the default, rewrites only URIs that contain the backend-facing host.
-    @Boxed package var rewriteBack: RewriteBack?
+    @Boxed package var rewriteBack: ReverseRewrite?
 
     /// `response_rules`; nil for none.
     package var rules: [ResponseRule]?
@@ -109,7 +109,7 @@ package struct Answers: Sendable, Equatable {
         }
     }
 
-    package struct RewriteBack: Sendable, Equatable {
+    package struct ReverseRewrite: Sendable, Equatable {
         /// Which URIs are rewritten besides those that the lists below name.
         package var scope = Scope.hosts
         /// `locations`: URI prefixes to replace in Location, Content-Location and Refresh.

@@ -1,13 +1,13 @@
 /// The `certificates` section: ACME settings for listeners with `tls: auto`.
-package struct Certificates: Sendable, Equatable {
+package struct ACMESettings: Sendable, Equatable {
     /// The contact address of the ACME account; none by default.
     package var email: String?
     /// The ACME server that issues certificates.
     ///
     /// Default Let's Encrypt.
-    package var authority = Authority.letsEncrypt
+    package var authority = ACMEServer.letsEncrypt
     /// An existing account with the CA; none by default.
-    package var account: Account?
+    package var account: ExternalAccount?
     /// Settings for the DNS-01 challenge; nil, the default, uses ``challenges``.
     package var dns: DNS?
     /// The non-DNS challenge types in order of preference.
@@ -29,7 +29,7 @@ package struct Certificates: Sendable, Equatable {
     package var chain: String?
 
     /// An ACME server (RFC 8555).
-    package struct Authority: Sendable, Equatable {
+    package struct ACMEServer: Sendable, Equatable {
         /// The URL of its ACME directory.
         package var url: String
         /// The PEM file of CAs that verify the server's certificate; nil, the default, uses the system trust store.
@@ -53,7 +53,7 @@ package struct Certificates: Sendable, Equatable {
     }
 
     /// External account binding (EAB): links the cluster's ACME account to an existing account with the CA.
-    package struct Account: Sendable, Equatable {
+    package struct ExternalAccount: Sendable, Equatable {
         package var keyID: String
         /// The file with the base64 key issued by the CA.
         package var keyFile: String
@@ -61,14 +61,14 @@ package struct Certificates: Sendable, Equatable {
 
     /// How TXT records are set and removed.
     package struct DNS: Sendable, Equatable {
-        package var means: Means
+        package var means: Provider
         /// How long to wait until all name servers have a new record.
         ///
         /// Default 30 s.
         package var wait = Duration.seconds(30)
 
         /// The mechanism that creates and removes TXT records.
-        package enum Means: Sendable, Equatable {
+        package enum Provider: Sendable, Equatable {
             /// A program for each of the two steps; both may be the same program.
             case programs(present: String, cleanup: String)
             /// A name server that accepts dynamic updates (RFC 2136).

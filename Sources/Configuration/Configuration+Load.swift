@@ -18,8 +18,8 @@ extension Configuration {
     package static func load(
         yaml: String,
         file: String,
-        surroundings: any Surroundings = NoSurroundings(),
-        host: SharedHost = SharedHost(),
+        surroundings: any ConfigurationEnvironment = EmptyConfigurationEnvironment(),
+        host: HostInfo = HostInfo(),
         checkRegex: (String) -> String?,
         checkFile: (ConfiguredFile) -> [FileProblem] = { _ in [] },
         warn: (ConfigurationError) -> Void = { _ in }
@@ -51,17 +51,17 @@ extension Configuration {
     package static func load(
         bytes: [UInt8],
         file: String,
-        surroundings: any Surroundings = NoSurroundings(),
-        host: SharedHost = SharedHost(),
-        shared: SharedPart? = nil,
+        surroundings: any ConfigurationEnvironment = EmptyConfigurationEnvironment(),
+        host: HostInfo = HostInfo(),
+        shared: SharedFragment? = nil,
         checkRegex: (String) -> String?,
         checkFile: (ConfiguredFile) -> [FileProblem] = { _ in [] },
         warn: (ConfigurationError) -> Void = { _ in }
     ) throws(ConfigurationErrors) -> Configuration {
-        let report = FaultReport(file: file, host: host)
-        var inclusion = Inclusion(report: report, surroundings: surroundings)
+        let report = ValidationReport(file: file, host: host)
+        var inclusion = IncludeResolver(report: report, surroundings: surroundings)
         let configuration = inclusion.tree(of: bytes, named: file, sharing: shared).flatMap { root in
-            Configuration.read(Field(value: root.value, location: root.location, path: "", report: report))
+            Configuration.read(ConfigurationValue(value: root.value, location: root.location, path: "", report: report))
         }
         report.check(regex: checkRegex, file: checkFile)
         let errors = report.finish()

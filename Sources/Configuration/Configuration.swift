@@ -25,11 +25,11 @@ package struct Configuration: Sendable, Equatable {
     package var drain: Drain
     package var log: Log
     /// ACME settings; nil, the default, if no certificates are ordered.
-    package var certificates: Certificates?
+    package var certificates: ACMESettings?
     /// DNS settings for backend names.
     package var resolver = ResolverSettings()
     /// Trace export settings; nil, the default, disables export.
-    package var traces: Traces?
+    package var traces: TracingSettings?
     /// The Docker engine whose containers add pools and routes; none by default.
     package var docker: DockerSource?
     /// The API server whose Ingresses add pools, routes and certificates; nil for none.

@@ -27,7 +27,7 @@ package enum ConfiguredFile: Sendable, Hashable {
     /// A certificate and key from a dynamic source.
     case suppliedCertificate(SuppliedCertificate)
     /// CAs and a client certificate for backend TLS, from a dynamic source.
-    case suppliedTrust(SuppliedTrust)
+    case suppliedTrust(SuppliedBackendTLS)
     /// The file of an error page.
     case page(String)
     /// A directory of static files.

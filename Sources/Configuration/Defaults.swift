@@ -76,7 +76,7 @@ extension Pool.Queue {
     package static let defaults = Self(limit: 1_024, timeout: .seconds(5))
 }
 
-extension Retries {
+extension RetrySettings {
     /// Retries only unprocessed or idempotent requests; 4 attempts and a 20 % budget.
     package static let defaults = Self(
         onConnectFailure: true,

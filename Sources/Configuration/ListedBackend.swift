@@ -1,5 +1,5 @@
 /// An entry of an external backend list; unset values come from the pool entry that references the list.
-package struct ListedBackend: Sendable, Equatable {
+package struct BackendListEntry: Sendable, Equatable {
     /// The address as written unless `name` says otherwise.
     package var name: String
     package var address: Endpoint
@@ -7,7 +7,7 @@ package struct ListedBackend: Sendable, Equatable {
     package var maxConnections: Int?
     package var zone: String?
     package var backup: Int?
-    package var addresses: Pool.AddressUse?
+    package var addresses: Pool.AddressSelection?
 
     package init(name: String, address: Endpoint) {
         self.name = name

@@ -20,7 +20,7 @@ package struct Listener: Sendable, Equatable {
     package var trustedProxies: [AddressRange] = []
     /// Additional headers accepted from trusted proxies; none by default, since many proxies forward the client's
     /// values.
-    package var trustedFields: [TrustedField] = []
+    package var trustedFields: [TrustedHeader] = []
     /// The node's name in the Via request header.
     ///
     /// None by default, because backends such as nginx do not compress responses to requests with Via.
@@ -52,24 +52,24 @@ package struct Listener: Sendable, Equatable {
     /// Default `websocket`: applications expect it to work, and other backends just ignore the upgrade.
     package var upgrades = ["websocket"]
     /// The default CORS policy, also applied if no route matches; nil leaves CORS to the backends.
-    package var crossOrigin: Route.CrossOrigin?
+    package var crossOrigin: Route.CORS?
     /// The defaults for the listener's routes.
-    package var answers = Answers()
+    package var answers = ResponseSettings()
     /// The routes of a `protocol: tcp` listener, in file order; nil on other listeners, which use ``routes``.
     package var streams: [StreamRoute]?
     /// Limits on the sessions of a listener with `protocol: udp`; nil on all others.
     package var sessions: Sessions?
     /// The trace sampling settings; nil if tracing is off.
-    package var sample: Traces.Sample?
+    package var sample: TracingSettings.Sampling?
     /// Whether the listener serves ACME HTTP-01 challenges ahead of its routes.
     ///
     /// True for plaintext HTTP listeners if the file has a `certificates` section.
     package var answersAuthorities = false
     /// The access settings inherited by all routes, including dynamic ones.
-    var access = AccessKeys()
+    var access = AccessSettings()
 
     /// An entry of `trusted_headers`.
-    package enum TrustedField: String, Sendable, CaseIterable {
+    package enum TrustedHeader: String, Sendable, CaseIterable {
         case port = "x-forwarded-port"
         case prefix = "x-forwarded-prefix"
         case realIP = "x-real-ip"

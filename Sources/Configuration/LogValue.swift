@@ -1,6 +1,6 @@
 extension Template {
     /// Variables available only in the access log; all but the last five are also JSON log fields of the same name.
-    package enum LogValue: String, Sendable, CaseIterable {
+    package enum LogVariable: String, Sendable, CaseIterable {
         /// The arrival time of the request, in RFC 3339 format.
         case time
         case listener

@@ -1,15 +1,15 @@
 extension Route {
     /// The `openid` settings of a route or listener: login with an OpenID Connect provider.
-    package struct OpenID: Sendable, Equatable {
+    package struct OIDC: Sendable, Equatable {
         package var client: Client
         /// `allow`: a user must match one of these rules; empty, the default, allows every authenticated user.
-        package var allowed: [Allowed] = []
+        package var allowed: [AllowRule] = []
         /// The claim that lists a user's groups.
         package var groupsClaim = "groups"
         /// Maps backend request headers to the claims that supply their values.
         package var claimHeaders: [HeaderLine] = []
         /// The accompanying `jwt` settings for API clients, if any.
-        package var tokens: Tokens?
+        package var tokens: JWTAuth?
 
         /// An OIDC client registration; routes with the same client share sessions.
         package struct Client: Sendable, Hashable {
@@ -29,7 +29,7 @@ extension Route {
         }
 
         /// Conditions that must all hold; each matches any of its values, and is ignored if empty.
-        package struct Allowed: Sendable, Equatable {
+        package struct AllowRule: Sendable, Equatable {
             package var groups: [String] = []
             /// Lowercase domains of verified email addresses.
             package var domains: [String] = []
@@ -38,7 +38,7 @@ extension Route {
         }
     }
 
-    package var openID: OpenID? { if case .openID(let signIn) = self.authentication { signIn } else { nil } }
+    package var openID: OIDC? { if case .openID(let signIn) = self.authentication { signIn } else { nil } }
 }
 
 extension Listener {

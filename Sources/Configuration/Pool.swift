@@ -63,7 +63,7 @@ package struct Pool: Sendable, Equatable {
         /// Nil (`off`) by default: if every backend is unhealthy, a 503 serves the client better.
         package var panicThreshold: Int?
         /// Sticky session settings; off by default.
-        @Boxed package var sticky: Sticky?
+        @Boxed package var sticky: StickySettings?
         /// The PROXY protocol version sent to backends; none by default.
         package var sendProxy: SendProxy?
         /// Backend TLS settings; nil, the default, for plaintext.
@@ -77,7 +77,7 @@ package struct Pool: Sendable, Equatable {
         /// Default 100, the minimum recommended by RFC 9113 section 6.5.2.
         package var concurrentStreams = 100
         /// The retry policy; nil, the default, uses ``Retries/defaults`` without a budget.
-        @Boxed package var retries: Retries?
+        @Boxed package var retries: RetrySettings?
         /// The maximum number of in-flight exchanges across all backends, 1 to 1,000,000; unlimited by default.
         package var maxConnections: Int?
         /// Whether the backend request is aborted when the client half-closes.
@@ -147,7 +147,7 @@ package struct Pool: Sendable, Equatable {
         /// Which addresses of a host name are used.
         ///
         /// Default `all`.
-        package var addresses = AddressUse.all
+        package var addresses = AddressSelection.all
         /// The name of the configuration entry that expanded to this backend; nil if it is an entry itself.
         package var entry: String?
         /// The host name's current addresses in connection order; empty for a literal address.
@@ -155,7 +155,7 @@ package struct Pool: Sendable, Equatable {
     }
 
     /// Which addresses of a host name receive traffic.
-    package enum AddressUse: String, Sendable, CaseIterable {
+    package enum AddressSelection: String, Sendable, CaseIterable {
         /// One at a time, and the next when it fails.
         case one
         /// All addresses of one family, each as a separate backend.

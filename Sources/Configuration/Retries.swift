@@ -1,7 +1,7 @@
 /// The `retries` of a pool or route: when and how often a request is retried on another backend.
 ///
 /// Without it, ``defaults`` apply with no budget.
-package struct Retries: Sendable, Equatable {
+package struct RetrySettings: Sendable, Equatable {
     /// `connect_failure`: the connection failed, so no backend saw the request.
     package var onConnectFailure: Bool
     /// `reset`: the connection closed before the first response byte.

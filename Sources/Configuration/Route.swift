@@ -39,7 +39,7 @@ package struct Route: Sendable, Equatable {
         /// Overrides the listener's limits.
         package var limits = Limits()
         /// Overrides the pool's retry policy.
-        @Boxed package var retries: Retries?
+        @Boxed package var retries: RetrySettings?
         /// Applies in addition to the listener's rate limit.
         @Boxed package var rateLimit: RateLimit?
         /// Applies in addition to the listener's client limit.
@@ -55,9 +55,9 @@ package struct Route: Sendable, Equatable {
         /// Whether its identity headers are stripped only from requests for its hosts, instead of on the whole listener.
         package var hasHostScopedIdentity = false
         /// The route's own or inherited CORS policy; nil leaves CORS to the backends.
-        @Boxed package var crossOrigin: CrossOrigin?
+        @Boxed package var crossOrigin: CORS?
         /// Each value that is set overrides the listener's.
-        package var answers = Answers()
+        package var answers = ResponseSettings()
     }
 
     /// Conditions on a request; nil and empty mean "any".

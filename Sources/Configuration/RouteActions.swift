@@ -8,17 +8,17 @@ extension Route {
         /// `pool`: its index in ``Configuration/pools``.
         case pool(Int)
         /// `pools`: a weighted split, chosen at random or consistently by `key`.
-        case split([Share], key: Pool.HashKey?)
+        case split([WeightedTarget], key: Pool.HashKey?)
         /// `pool` with a variable: the template yields a pool name, and the route matches only if that pool exists.
         ///
         /// `pools` lists all pool names in the order of ``Configuration/pools``.
         case named(String, pools: [String])
         indirect case redirect(Redirect)
-        case respond(FixedAnswer)
+        case respond(DirectResponse)
     }
 
     /// An element of `pools`.
-    package struct Share: Sendable, Equatable {
+    package struct WeightedTarget: Sendable, Equatable {
         /// The index in ``Configuration/pools``; nil if ``status`` is set.
         package var pool: Int?
         /// The error status, 400 to 599, to respond with instead of proxying.
@@ -85,7 +85,7 @@ extension Route {
     }
 
     /// The `respond` of a route: a fixed response, sent without a backend.
-    package struct FixedAnswer: Sendable, Equatable {
+    package struct DirectResponse: Sendable, Equatable {
         /// 200 (the default) to 599.
         package var status = 200
         /// At most 64 KiB; empty by default.
@@ -153,14 +153,14 @@ extension Route {
 
     /// `match.body`: a condition on the request body, which is buffered in full.
     package struct Body: Sendable, Equatable {
-        package var place: Place
+        package var place: Selector
         package var test: Test
         /// The maximum body size in bytes; a larger body does not match.
         ///
         /// Default 64 KiB, since it is buffered until the route is chosen.
         package var limit: Int
 
-        package enum Place: Sendable, Equatable {
+        package enum Selector: Sendable, Equatable {
             /// `json_pointer` (RFC 6901), as its unescaped tokens; empty for the whole document.
             case json(pointer: [String])
             /// `form_field`: of an `application/x-www-form-urlencoded` body.
@@ -196,7 +196,7 @@ extension Route {
 
     /// A route that responds 400 and asks for TLS, for requests that have no host to redirect to.
     package static var askingForTLS: Self {
-        Self(match: Match(), target: .respond(FixedAnswer(status: 400, body: "This port speaks TLS: use https.\n")))
+        Self(match: Match(), target: .respond(DirectResponse(status: 400, body: "This port speaks TLS: use https.\n")))
     }
 
     /// Creates a route that forwards matching requests unchanged to one pool.

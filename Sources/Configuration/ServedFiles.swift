@@ -22,7 +22,7 @@ extension Route {
     }
 
     /// The response for a missing file if the route has no other target.
-    package static let missingFile = FixedAnswer(status: 404)
+    package static let missingFile = DirectResponse(status: 404)
     /// Whether the route has no fallback target for missing files.
     package var hasOnlyFiles: Bool { self.files != nil && target == .respond(Self.missingFile) }
 }

@@ -1,6 +1,6 @@
 import Base
 
-extension SharedHost {
+extension HostInfo {
     /// The name of the systemd socket at an address; nil if there is none or the name covers several addresses.
     package func socket(at address: Endpoint?) -> String? {
         guard let address else { return nil }

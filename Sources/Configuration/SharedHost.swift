@@ -1,5 +1,5 @@
 /// Information about the host, which several Apus instances may share.
-package struct SharedHost: Sendable {
+package struct HostInfo: Sendable {
     /// The highest instance number; 1 for a single instance.
     package var instances: Int
     /// Whether the instance count was detected rather than given, which makes port conflicts warnings.

@@ -1,5 +1,5 @@
 /// The `sticky` settings of a pool: cookie-based session affinity.
-package struct Sticky: Sendable, Equatable {
+package struct StickySettings: Sendable, Equatable {
     package var kind: Kind
     /// File of the keys that cookies are signed with, made by `apus keygen`: the first signs, all are accepted.
     ///

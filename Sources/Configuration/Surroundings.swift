@@ -1,5 +1,5 @@
 /// Provides the host's files and environment variables, since this module does no I/O.
-package protocol Surroundings {
+package protocol ConfigurationEnvironment {
     /// A file's contents; an oversized file may be truncated, but must still exceed ``Configuration/fileSizeLimit``.
     func bytes(of path: String) throws(UnreadableFile) -> [UInt8]
     /// The files whose paths match a pattern with `*`, `?` and `[...]`.
@@ -18,7 +18,7 @@ package enum UnreadableFile: Error, Equatable {
 }
 
 /// An environment without files or variables.
-package struct NoSurroundings: Surroundings {
+package struct EmptyConfigurationEnvironment: ConfigurationEnvironment {
     package init() {}
 
     package func bytes(of path: String) throws(UnreadableFile) -> [UInt8] { throw .failure("there are no files here") }

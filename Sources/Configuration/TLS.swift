@@ -10,7 +10,7 @@ package struct CertificateFiles: Sendable, Hashable {
     }
 }
 
-package enum TLSMinimum: String, Sendable, CaseIterable {
+package enum MinimumTLSVersion: String, Sendable, CaseIterable {
     case version12 = "1.2"
     case version13 = "1.3"
 }
@@ -49,7 +49,7 @@ extension Listener {
         /// Whether the ACME names are the exact hosts of the routes, including dynamic ones.
         package var followsRoutes = false
         /// Default 1.2, as Mozilla's intermediate settings.
-        package var minimum: TLSMinimum
+        package var minimum: MinimumTLSVersion
         /// TLS 1.2 cipher suites, chosen by client preference; default ``TLSCiphers/intermediate``.
         package var ciphers: [String]
         /// Client certificate (mTLS) settings; none are requested by default.
@@ -121,9 +121,9 @@ extension Pool {
         /// The client certificate presented to backends; none by default.
         package var certificate: CertificateFiles?
         /// TLS material from a dynamic source, which replaces the files.
-        package var supplied: SuppliedTrust?
+        package var supplied: SuppliedBackendTLS?
         /// Default 1.2.
-        package var minimum: TLSMinimum
+        package var minimum: MinimumTLSVersion
         /// Cipher suites of TLS 1.2 that backends may choose; default ``TLSCiphers/intermediate``.
         package var ciphers = TLSCiphers.intermediate
         /// Whether ALPN requests HTTP/2 (`protocol: h2`).

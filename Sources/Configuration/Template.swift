@@ -1,7 +1,7 @@
 /// A string with `${name}` request variables and no other special syntax.
 package struct Template: Sendable, Equatable {
     /// A request variable.
-    package enum Value: Sendable, Equatable {
+    package enum Variable: Sendable, Equatable {
         /// `client_ip`: the client's address.
         case clientAddress
         /// `client_port`: the client's source port.
@@ -37,9 +37,9 @@ package struct Template: Sendable, Equatable {
         /// Literal text.
         case text(String)
         /// A request variable, with the default that follows `|`.
-        case value(Value, fallback: String)
+        case value(Variable, fallback: String)
         /// An access log variable, with its default.
-        case logged(LogValue, fallback: String)
+        case logged(LogVariable, fallback: String)
     }
 
     package private(set) var parts: [Part] = []
@@ -60,7 +60,7 @@ package struct Template: Sendable, Equatable {
             let name = inside.prefix { $0 != "|" }
             literal += rest[..<start.lowerBound]
             let fallback = String(inside.dropFirst(name.count + 1))
-            let logged = isForLog ? LogValue(rawValue: String(name)) : nil
+            let logged = isForLog ? LogVariable(rawValue: String(name)) : nil
             if let part = logged.map({ Part.logged($0, fallback: fallback) })
                 ?? Self.value(String(name)).map({ Part.value($0, fallback: fallback) })
             {
@@ -78,7 +78,7 @@ package struct Template: Sendable, Equatable {
     }
 
     /// The variables that take no argument.
-    static let names: [(name: String, value: Value)] = [
+    static let names: [(name: String, value: Variable)] = [
         ("client_ip", .clientAddress), ("client_port", .clientPort), ("scheme", .scheme), ("host", .host),
         ("port", .port), ("path", .path), ("query", .query), ("request_id", .requestID),
         ("certificate_subject", .certificateSubject),
@@ -90,15 +90,15 @@ package struct Template: Sendable, Equatable {
         return "variables are " + all.joined(separator: ", ")
     }
 
-    private static func value(_ name: String) -> Value? {
+    private static func value(_ name: String) -> Variable? {
         if let known = names.first(where: { $0.name == name }) { return known.value }
         if let group = Quantity.integer(name), (1...99).contains(group) { return .group(group) }
         guard let colon = name.firstIndex(of: ":") else { return nil }
         let argument = String(name[name.index(after: colon)...])
         switch name[..<colon] {
-        case "header" where Names.isToken(argument): return .header(argument.lowercased())
-        case "cookie" where Names.isToken(argument): return .cookie(argument)
-        case "map" where Names.isName(argument): return .map(argument)
+        case "header" where NameSyntax.isToken(argument): return .header(argument.lowercased())
+        case "cookie" where NameSyntax.isToken(argument): return .cookie(argument)
+        case "map" where NameSyntax.isName(argument): return .map(argument)
         case "query" where !argument.isEmpty: return .parameter(argument)
         default: return nil
         }

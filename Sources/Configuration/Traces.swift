@@ -1,8 +1,8 @@
 /// The `traces` section: which requests are sampled, and where their spans go.
-package struct Traces: Sendable, Equatable {
+package struct TracingSettings: Sendable, Equatable {
     /// The http or https URL of an OTLP/HTTP collector.
     package var url: String
-    package var sample = Sample()
+    package var sample = Sampling()
     /// Additional headers for export requests, such as `authorization`.
     package var headers: [Route.HeaderLine] = []
     /// The PEM file of CAs that verify the collector's certificate; nil, the default, uses the system trust store.
@@ -15,7 +15,7 @@ package struct Traces: Sendable, Equatable {
     package var queueSize = 16 << 20
 
     /// Sampling settings; a nil value is inherited from the enclosing section or the default.
-    package struct Sample: Sendable, Equatable {
+    package struct Sampling: Sendable, Equatable {
         /// The sampling rate for new traces in parts per million; all by default, as in OpenTelemetry's libraries.
         package var share: Int?
         /// The lowercase name of a request header that controls sampling; none by default.

@@ -4,7 +4,7 @@ package import Statistics
 ///
 /// Control does not depend on the data plane or the cluster. Each callback builds its result from counters and
 /// snapshots, and may be called from any thread until the server has stopped.
-package struct ControlSources: Sendable {
+package struct AdminHandlers: Sendable {
     /// Returns the node's status.
     package var status: @Sendable () async -> StatusReport
     /// Every pool, in the configuration's order.
@@ -12,15 +12,15 @@ package struct ControlSources: Sendable {
     /// Returns the backends of a pool that match a name or configured entry, or nil if the pool does not exist.
     package var backends: @Sendable (_ pool: String, _ name: String) async -> [BackendReport]?
     /// Returns the errors of configuration sources other than the main file.
-    package var faults: @Sendable () -> [OriginFault]
+    package var faults: @Sendable () -> [OriginDiagnostic]
     /// Returns all known members including this node, sorted by name.
     ///
     /// A standalone node lists only itself.
     package var members: @Sendable () async -> [MemberReport]
     /// Returns the cluster's current state and traffic, or nil if the requested member is unknown.
-    package var overview: @Sendable (OverviewQuestion) async -> Overview?
+    package var overview: @Sendable (OverviewQuery) async -> ClusterOverview?
     /// Returns the traffic history of the last 15 minutes.
-    package var courses: @Sendable (CourseQuestion) async -> Courses
+    package var courses: @Sendable (TimeSeriesQuery) async -> TimeSeriesSet
     /// Applies a backend override on this node and propagates it to the cluster.
     package var override: @Sendable (BackendCommand) async -> CommandOutcome
     /// Drains (true) or undrains (false) this node.
@@ -30,13 +30,13 @@ package struct ControlSources: Sendable {
     /// Checks connectivity between all members.
     ///
     /// Returns nil on a standalone node.
-    package var checkMembers: @Sendable () async -> PathsReport?
+    package var checkMembers: @Sendable () async -> ConnectivityReport?
     /// Returns the backends that operators added or removed, sorted by pool and address.
-    package var additions: @Sendable () async -> [AdditionReport]
+    package var additions: @Sendable () async -> [BackendListOverrideReport]
     /// Adds or removes a backend on this node and propagates the change to the cluster.
-    package var list: @Sendable (AdditionCommand) async -> AdditionOutcome
+    package var list: @Sendable (BackendListCommand) async -> BackendListOutcome
     /// Returns all active overrides, sorted by pool and backend.
-    package var decisions: @Sendable () async -> [DecisionReport]
+    package var decisions: @Sendable () async -> [OverrideReport]
     /// Removes all overrides of a backend.
     package var takeBack: @Sendable (_ pool: String, _ backend: String) async -> CommandOutcome
     /// Returns the state of each ACME-managed name.
@@ -63,9 +63,9 @@ package struct ControlSources: Sendable {
     /// The handler of the ban routes.
     ///
     /// Nil disables them.
-    package var bans: (any BanDesk)?
-    package var requests: (any RequestDesk)?
-    package var rollouts: (any RolloutDesk)?
+    package var bans: (any BanAdmin)?
+    package var requests: (any RequestInspector)?
+    package var rollouts: (any RolloutAdmin)?
 
     /// Creates the handlers.
     ///
@@ -74,19 +74,19 @@ package struct ControlSources: Sendable {
         status: @escaping @Sendable () async -> StatusReport,
         pools: @escaping @Sendable () async -> [PoolReport],
         backends: @escaping @Sendable (_ pool: String, _ name: String) async -> [BackendReport]?,
-        faults: @escaping @Sendable () -> [OriginFault] = { [] },
+        faults: @escaping @Sendable () -> [OriginDiagnostic] = { [] },
         members: @escaping @Sendable () async -> [MemberReport] = { [] },
-        overview: @escaping @Sendable (OverviewQuestion) async -> Overview? = { _ in nil },
-        courses: @escaping @Sendable (CourseQuestion) async -> Courses = { _ in Courses() },
+        overview: @escaping @Sendable (OverviewQuery) async -> ClusterOverview? = { _ in nil },
+        courses: @escaping @Sendable (TimeSeriesQuery) async -> TimeSeriesSet = { _ in TimeSeriesSet() },
         override: @escaping @Sendable (BackendCommand) async -> CommandOutcome = { _ in .noCommands },
         nodeDrain: @escaping @Sendable (Bool) async -> CommandOutcome = { _ in .noCommands },
         forgetMember: @escaping @Sendable (String) async -> CommandOutcome = { _ in .noCommands },
-        checkMembers: @escaping @Sendable () async -> PathsReport? = { nil },
-        additions: @escaping @Sendable () async -> [AdditionReport] = { [] },
-        list: @escaping @Sendable (AdditionCommand) async -> AdditionOutcome = { _ in
+        checkMembers: @escaping @Sendable () async -> ConnectivityReport? = { nil },
+        additions: @escaping @Sendable () async -> [BackendListOverrideReport] = { [] },
+        list: @escaping @Sendable (BackendListCommand) async -> BackendListOutcome = { _ in
             .unavailable("this node does not accept commands")
         },
-        decisions: @escaping @Sendable () async -> [DecisionReport] = { [] },
+        decisions: @escaping @Sendable () async -> [OverrideReport] = { [] },
         takeBack: @escaping @Sendable (_ pool: String, _ backend: String) async -> CommandOutcome = { _, _ in
             .noCommands
         },

@@ -1,7 +1,7 @@
 import CGnuTLS
 
 /// The X.509 certificate fields that Apus uses.
-package struct CertificateFacts: Sendable, Equatable {
+package struct CertificateMetadata: Sendable, Equatable {
     /// The subject alternative names: DNS names and IP addresses.
     package var names: [CertificateName] = []
     /// The start of validity, in Unix seconds.
@@ -18,12 +18,12 @@ package struct CertificateFacts: Sendable, Equatable {
     /// Parses the first certificate of a PEM chain; nil if there is none or it does not match `key`.
     package init?(pem: [UInt8], key: SigningKey) {
         var made: gnutls_x509_crt_t?
-        guard let key = LibraryKey(pem: key.pem), gnutls_x509_crt_init(&made) == GNUTLS_E_SUCCESS,
+        guard let key = GnuTLSPrivateKey(pem: key.pem), gnutls_x509_crt_init(&made) == GNUTLS_E_SUCCESS,
             let certificate = made
         else { return nil }
         defer { gnutls_x509_crt_deinit(certificate) }
         guard
-            LibraryBytes.lend(pem, { gnutls_x509_crt_import(certificate, $0, GNUTLS_X509_FMT_PEM) })
+            GnuTLSBytes.lend(pem, { gnutls_x509_crt_import(certificate, $0, GNUTLS_X509_FMT_PEM) })
                 == GNUTLS_E_SUCCESS,
             let identity = Self.identity({ gnutls_x509_crt_get_key_id(certificate, 0, $0, $1) }),
             identity == Self.identity({ gnutls_x509_privkey_get_key_id(key.key, 0, $0, $1) })
@@ -31,15 +31,15 @@ package struct CertificateFacts: Sendable, Equatable {
         notBefore = gnutls_x509_crt_get_activation_time(certificate)
         notAfter = gnutls_x509_crt_get_expiration_time(certificate)
         issuer = String(
-            decoding: LibraryBytes.take { gnutls_x509_crt_get_issuer_dn3(certificate, $0, 0) } ?? [],
+            decoding: GnuTLSBytes.take { gnutls_x509_crt_get_issuer_dn3(certificate, $0, 0) } ?? [],
             as: UTF8.self
         )
-        authorityKey = LibraryBytes.read { gnutls_x509_crt_get_authority_key_id(certificate, $0, $1, nil) } ?? []
-        serial = LibraryBytes.read { gnutls_x509_crt_get_serial(certificate, $0, $1) } ?? []
+        authorityKey = GnuTLSBytes.read { gnutls_x509_crt_get_authority_key_id(certificate, $0, $1, nil) } ?? []
+        serial = GnuTLSBytes.read { gnutls_x509_crt_get_serial(certificate, $0, $1) } ?? []
         // The library returns one name after the other with its type, and an error after the last one.
         for index in UInt32(0)..<1_000 {
             var kind: CInt = 0
-            let name = LibraryBytes.read { buffer, size in
+            let name = GnuTLSBytes.read { buffer, size in
                 kind = gnutls_x509_crt_get_subject_alt_name(certificate, index, buffer, size, nil)
                 return kind
             }
@@ -62,15 +62,15 @@ package struct CertificateFacts: Sendable, Equatable {
         defer { gnutls_x509_crt_deinit(certificate) }
         let text = Array("\(mark)\(last)".utf8)
         guard
-            LibraryBytes.lend(text, { gnutls_x509_crt_import(certificate, $0, GNUTLS_X509_FMT_PEM) })
+            GnuTLSBytes.lend(text, { gnutls_x509_crt_import(certificate, $0, GNUTLS_X509_FMT_PEM) })
                 == GNUTLS_E_SUCCESS
         else { return nil }
-        return LibraryBytes.read { gnutls_x509_crt_get_issuer_dn_by_oid(certificate, "2.5.4.3", 0, 0, $0, $1) }
+        return GnuTLSBytes.read { gnutls_x509_crt_get_issuer_dn_by_oid(certificate, "2.5.4.3", 0, 0, $0, $1) }
             .map { String(decoding: $0, as: UTF8.self) }
     }
 
     private static func identity(_ read: (UnsafeMutablePointer<UInt8>?, UnsafeMutablePointer<Int>) -> CInt) -> [UInt8]?
     {
-        LibraryBytes.read { buffer, size in read(buffer?.assumingMemoryBound(to: UInt8.self), size) }
+        GnuTLSBytes.read { buffer, size in read(buffer?.assumingMemoryBound(to: UInt8.self), size) }
     }
 }

@@ -7,7 +7,7 @@ package enum CertificateRequest {
     /// - Returns: DER; nil when the library fails, or without a name.
     package static func der(names: [CertificateName], key: SigningKey) -> [UInt8]? {
         var made: gnutls_x509_crq_t?
-        guard !names.isEmpty, let key = LibraryKey(pem: key.pem), gnutls_x509_crq_init(&made) == GNUTLS_E_SUCCESS,
+        guard !names.isEmpty, let key = GnuTLSPrivateKey(pem: key.pem), gnutls_x509_crq_init(&made) == GNUTLS_E_SUCCESS,
             let request = made
         else { return nil }
         defer { gnutls_x509_crq_deinit(request) }
@@ -25,6 +25,6 @@ package enum CertificateRequest {
             guard result == GNUTLS_E_SUCCESS else { return nil }
         }
         guard gnutls_x509_crq_sign2(request, key.key, GNUTLS_DIG_SHA256, 0) == GNUTLS_E_SUCCESS else { return nil }
-        return LibraryBytes.take { gnutls_x509_crq_export2(request, GNUTLS_X509_FMT_DER, $0) }
+        return GnuTLSBytes.take { gnutls_x509_crq_export2(request, GNUTLS_X509_FMT_DER, $0) }
     }
 }

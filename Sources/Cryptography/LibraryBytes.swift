@@ -1,7 +1,7 @@
 import CGnuTLS
 
 /// Passes byte arrays to and from GnuTLS.
-enum LibraryBytes {
+enum GnuTLSBytes {
     /// Calls a closure with a read-only datum for the bytes.
     static func lend<Result>(_ bytes: ArraySlice<UInt8>, _ use: (UnsafePointer<gnutls_datum_t>) -> Result) -> Result {
         bytes.withUnsafeBufferPointer { buffer in

@@ -1,7 +1,7 @@
 import CGnuTLS
 
 /// Self-signed certificates.
-package enum OwnCertificate {
+package enum SelfSignedCertificate {
     /// Creates a certificate for DNS names and IP addresses.
     ///
     /// - Parameters:
@@ -17,7 +17,7 @@ package enum OwnCertificate {
         proof: [UInt8]? = nil
     ) -> [UInt8]? {
         var made: gnutls_x509_crt_t?
-        guard let key = LibraryKey(pem: key.pem), gnutls_x509_crt_init(&made) == GNUTLS_E_SUCCESS,
+        guard let key = GnuTLSPrivateKey(pem: key.pem), gnutls_x509_crt_init(&made) == GNUTLS_E_SUCCESS,
             let certificate = made
         else { return nil }
         defer { gnutls_x509_crt_deinit(certificate) }
@@ -53,6 +53,6 @@ package enum OwnCertificate {
         }
         results.append(gnutls_x509_crt_sign2(certificate, certificate, key.key, GNUTLS_DIG_SHA256, 0))
         guard results.allSatisfy({ $0 == GNUTLS_E_SUCCESS }) else { return nil }
-        return LibraryBytes.take { gnutls_x509_crt_export2(certificate, GNUTLS_X509_FMT_PEM, $0) }
+        return GnuTLSBytes.take { gnutls_x509_crt_export2(certificate, GNUTLS_X509_FMT_PEM, $0) }
     }
 }

@@ -14,17 +14,17 @@ package struct SigningKey: Sendable, Equatable {
 
     /// Parses a PEM key; nil unless it is a P-256 key.
     package init?(pem: [UInt8]) {
-        guard let key = LibraryKey(pem: pem) else { return nil }
+        guard let key = GnuTLSPrivateKey(pem: pem) else { return nil }
         self.init(key, pem: pem)
     }
 
     /// Generates a key; nil if no randomness is available.
     package static func make() -> SigningKey? {
-        guard let key = LibraryKey.make(), let pem = key.pem else { return nil }
+        guard let key = GnuTLSPrivateKey.make(), let pem = key.pem else { return nil }
         return SigningKey(key, pem: pem)
     }
 
-    private init?(_ key: LibraryKey, pem: [UInt8]) {
+    private init?(_ key: GnuTLSPrivateKey, pem: [UInt8]) {
         guard let (x, y) = key.coordinates, let x = Self.padded(x), let y = Self.padded(y) else { return nil }
         self.pem = pem
         self.x = x
@@ -35,9 +35,9 @@ package struct SigningKey: Sendable, Equatable {
     ///
     /// - Returns: R and S, 32 bytes each, as in JWS; nil only if GnuTLS fails.
     package func signature(of message: [UInt8]) -> [UInt8]? {
-        guard let signed = LibraryKey(pem: pem)?.signature(of: message) else { return nil }
+        guard let signed = GnuTLSPrivateKey(pem: pem)?.signature(of: message) else { return nil }
         var (r, s) = (gnutls_datum_t(), gnutls_datum_t())
-        guard LibraryBytes.lend(signed, { gnutls_decode_rs_value($0, &r, &s) }) == GNUTLS_E_SUCCESS else { return nil }
+        guard GnuTLSBytes.lend(signed, { gnutls_decode_rs_value($0, &r, &s) }) == GNUTLS_E_SUCCESS else { return nil }
         let halves = [r, s].map { Array(UnsafeBufferPointer(start: $0.data, count: Int($0.size))) }
         apus_gnutls_release(r)
         apus_gnutls_release(s)
@@ -57,7 +57,7 @@ package struct SigningKey: Sendable, Equatable {
 }
 
 /// Owns a GnuTLS private key.
-final class LibraryKey {
+final class GnuTLSPrivateKey {
     let key: gnutls_x509_privkey_t
 
     private init?() {
@@ -70,12 +70,12 @@ final class LibraryKey {
 
     convenience init?(pem: [UInt8]) {
         self.init()
-        let result = LibraryBytes.lend(pem) { gnutls_x509_privkey_import2(key, $0, GNUTLS_X509_FMT_PEM, nil, 0) }
+        let result = GnuTLSBytes.lend(pem) { gnutls_x509_privkey_import2(key, $0, GNUTLS_X509_FMT_PEM, nil, 0) }
         guard result == GNUTLS_E_SUCCESS else { return nil }
     }
 
-    static func make() -> LibraryKey? {
-        guard let made = LibraryKey() else { return nil }
+    static func make() -> GnuTLSPrivateKey? {
+        guard let made = GnuTLSPrivateKey() else { return nil }
         // The highest bit tells the library that this is the number of a curve and not a size in bits.
         let curve = 1 << 31 | UInt32(GNUTLS_ECC_CURVE_SECP256R1.rawValue)
         let result = gnutls_x509_privkey_generate(made.key, GNUTLS_PK_ECDSA, curve, 0)
@@ -83,7 +83,7 @@ final class LibraryKey {
     }
 
     var pem: [UInt8]? {
-        LibraryBytes.take {
+        GnuTLSBytes.take {
             gnutls_x509_privkey_export2_pkcs8(key, GNUTLS_X509_FMT_PEM, nil, UInt32(GNUTLS_PKCS_PLAIN.rawValue), $0)
         }
     }
@@ -110,8 +110,8 @@ final class LibraryKey {
         defer { gnutls_privkey_deinit(signer) }
         guard gnutls_privkey_import_x509(signer, key, 0) == GNUTLS_E_SUCCESS else { return nil }
         let flags = UInt32(GNUTLS_PRIVKEY_FLAG_REPRODUCIBLE.rawValue)
-        return LibraryBytes.take { signature in
-            LibraryBytes.lend(message) {
+        return GnuTLSBytes.take { signature in
+            GnuTLSBytes.lend(message) {
                 gnutls_privkey_sign_data2(signer, GNUTLS_SIGN_ECDSA_SHA256, flags, $0, signature)
             }
         }

@@ -19,7 +19,7 @@ package final class TrustAnchors: @unchecked Sendable {
     /// `isNeeded` forces creation, for connections that the TLS library does not verify. `depth` limits the number of
     /// intermediate CAs, which the TLS library cannot do.
     package init?(_ certificates: [[UInt8]], isNeeded: Bool = false, depth: Int? = nil) {
-        let known = certificates.compactMap { LibraryCertificate(der: $0) }
+        let known = certificates.compactMap { GnuTLSCertificate(der: $0) }
         let names = Set(known.map(\.subject))
         var made: gnutls_x509_trust_list_t?
         guard isNeeded || depth != nil || known.contains(where: { !names.contains($0.issuer) }),
@@ -27,7 +27,7 @@ package final class TrustAnchors: @unchecked Sendable {
         else { return nil }
         (self.list, self.depth) = (list, depth)
         for certificate in known {
-            _ = LibraryBytes.lend(certificate.der) {
+            _ = GnuTLSBytes.lend(certificate.der) {
                 gnutls_x509_trust_list_add_trust_mem(list, $0, nil, GNUTLS_X509_FMT_DER, 0, 0)
             }
         }
@@ -37,7 +37,7 @@ package final class TrustAnchors: @unchecked Sendable {
 
     /// Whether the leaf of a DER chain is currently valid and chains to one of the anchors.
     package func verify(_ chain: [[UInt8]], for purpose: Purpose) -> Bool {
-        let shown = chain.compactMap { LibraryCertificate(der: $0) }
+        let shown = chain.compactMap { GnuTLSCertificate(der: $0) }
         guard !shown.isEmpty, shown.count == chain.count else { return false }
         let certificates = self.depth.map { Self.path(in: shown, depth: $0) } ?? shown
         var pointers = certificates.map { Optional($0.certificate) }
@@ -64,7 +64,7 @@ package final class TrustAnchors: @unchecked Sendable {
     }
 
     /// The leaf and up to `depth` of its issuers, whatever order they were presented in.
-    private static func path(in shown: [LibraryCertificate], depth: Int) -> [LibraryCertificate] {
+    private static func path(in shown: [GnuTLSCertificate], depth: Int) -> [GnuTLSCertificate] {
         var (path, rest) = (Array(shown.prefix(1)), shown.dropFirst())
         while path.count <= depth, let next = rest.firstIndex(where: { $0.subject == path.last?.issuer }) {
             path.append(rest.remove(at: next))

@@ -113,15 +113,15 @@ package enum SignatureAlgorithm: String, Sendable, CaseIterable {
     fileprivate func digest(of message: [UInt8]) -> [UInt8] {
         switch self {
         case .rs256, .ps256, .es256: SHA256.hash(message)
-        case .rs384, .ps384, .es384: LongHash.sha384(message)
-        case .rs512, .ps512, .es512: LongHash.sha512(message)
+        case .rs384, .ps384, .es384: SHA512Family.sha384(message)
+        case .rs512, .ps512, .es512: SHA512Family.sha512(message)
         case .edDSA: []
         }
     }
 }
 
 /// SHA-384 and SHA-512 (FIPS 180-4).
-private enum LongHash {
+private enum SHA512Family {
     static func sha384(_ bytes: [UInt8]) -> [UInt8] {
         var state = sha512_ctx()
         nettle_sha384_init(&state)

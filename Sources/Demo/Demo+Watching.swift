@@ -31,7 +31,7 @@ extension Demo {
 
     /// Sends a command to the load generator and returns the report that acknowledges it.
     @discardableResult
-    func order(_ order: LoadOrder) throws -> LoadResults {
+    func order(_ order: LoadGeneratorCommand) throws -> LoadResults {
         guard let load else { throw DemoError.noTraffic }
         load.give(order)
         var answer: LoadResults?
@@ -72,7 +72,7 @@ extension Demo {
         let reports = nodes.map { $0.backends() }
         let observer = nodes.first(where: \.isServing)
         screen.draw(
-            DemoView.Moment(
+            DemoView.Snapshot(
                 time: .now,
                 page: page,
                 nodes: nodes.map(\.name),

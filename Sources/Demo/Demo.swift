@@ -19,10 +19,10 @@ package final class Demo {
     var loners: [DemoNode] = []
     /// Whether traffic goes to the cluster instead of the standalone nodes.
     var isAtCluster = true
-    var load: DemoLoad?
-    var story: DemoStory
+    var load: DemoLoadGenerator?
+    var story: DemoEventLog
     var screen: DemoScreen?
-    var evenness: Evenness?
+    var evenness: LoadEvenness?
     var comparison: DemoComparison?
     var start = ContinuousClock.now
 
@@ -53,7 +53,7 @@ package final class Demo {
         self.files = files
         keyFile = try files.write(clusterKey + "\n", to: "cluster.key")
         nodes = (1...Self.shares.count).map { DemoNode(name: "node-\($0)", files: files) }
-        story = DemoStory(start: .now, isPlain: true)
+        story = DemoEventLog(start: .now, isPlain: true)
     }
 
     /// Runs until the script ends or a signal arrives.
@@ -94,12 +94,12 @@ package final class Demo {
             throw DemoError.notStarted("the cluster", log: nodes.map { files.log(of: $0.name) }.joined())
         }
         Console.print("cluster dashboard: \(page)")
-        let load = try DemoLoad(shares: Self.shares, directory: files.directory, log: files.logFile(of: "load"))
+        let load = try DemoLoadGenerator(shares: Self.shares, directory: files.directory, log: files.logFile(of: "load"))
         self.load = load
         try order(.ports(nodes.map(\.port)))
         start = .now
         let isLive = Console.isTerminal
-        story = DemoStory(start: start, isPlain: !isLive)
+        story = DemoEventLog(start: start, isPlain: !isLive)
         if isLive { screen = DemoScreen() }
         try order(.rate(Self.rate))
     }

@@ -1,7 +1,7 @@
 import Terminal
 
 /// The demo's timestamped log of actions and observations.
-final class DemoStory {
+final class DemoEventLog {
     private let start: ContinuousClock.Instant
     /// Whether lines are printed immediately instead of drawn on the live screen.
     private let isPlain: Bool

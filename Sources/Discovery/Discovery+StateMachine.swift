@@ -5,10 +5,10 @@ extension Discovery {
     /// Tracks the lists that provide pools' backends, the lookups that are due, and unreported changes.
     struct StateMachine: Sendable {
         /// A lookup to start.
-        enum Look: Sendable, Equatable {
+        enum Lookup: Sendable, Equatable {
             case host(String)
             case service(String)
-            case remote(RemotePlace)
+            case remote(RemoteListKey)
             /// A probe of whether the host is reachable over IPv4 or IPv6.
             case family(Endpoint, [ScopedAddress])
         }
@@ -16,21 +16,21 @@ extension Discovery {
         /// A completed lookup.
         ///
         /// If it failed, `fromPeers` has the list from other members.
-        enum Answer: Sendable {
-            case host(String, NameAnswer<ScopedAddress>, told: AgedList<ScopedAddress>? = nil)
-            case service(String, NameAnswer<ServiceRecord>, told: AgedList<ServiceRecord>? = nil)
-            case file(String, NameAnswer<ListedBackend>)
+        enum Completion: Sendable {
+            case host(String, DiscoveryResult<ScopedAddress>, told: AgedList<ScopedAddress>? = nil)
+            case service(String, DiscoveryResult<ServiceRecord>, told: AgedList<ServiceRecord>? = nil)
+            case file(String, DiscoveryResult<BackendListEntry>)
             case remote(
-                RemotePlace,
-                NameAnswer<ListedBackend>,
+                RemoteListKey,
+                DiscoveryResult<BackendListEntry>,
                 interval: Duration,
-                told: AgedList<ListedBackend>? = nil
+                told: AgedList<BackendListEntry>? = nil
             )
-            case family(Endpoint, NameAnswer<AddressFamily>)
+            case family(Endpoint, DiscoveryResult<AddressFamily>)
         }
 
         /// A watched pool and its current backends.
-        private struct Watched {
+        private struct WatchedPool {
             var pool: Pool
             /// The pool's index in the configuration.
             var index: Int
@@ -65,8 +65,8 @@ extension Discovery {
         private static let partialPatience = Duration.seconds(3)
 
         /// The lists that pools need, as far as they are known.
-        private(set) var lists: KnownLists
-        private var pools: [String: Watched] = [:]
+        private(set) var lists: DiscoveredLists
+        private var pools: [String: WatchedPool] = [:]
         /// The pools as they are configured, and as they were last reported.
         private var configured: ChunkedList<Pool> = []
         private var reported: ChunkedList<Pool> = []
@@ -81,7 +81,7 @@ extension Discovery {
         private var changed: Set<String> = []
 
         init(_ settings: Configuration.ResolverSettings = Configuration.ResolverSettings()) {
-            lists = KnownLists(settings)
+            lists = DiscoveredLists(settings)
         }
     }
 }
@@ -106,7 +106,7 @@ extension Discovery.StateMachine {
             }
             guard !names.contains(name) else { continue }
             pools[name] = nil
-            need(Needs(), for: name, at: now)
+            need(RequiredLists(), for: name, at: now)
         }
         (configured, forDatagrams) = (next, datagrams)
         reported.shorten(to: next.count)
@@ -120,7 +120,7 @@ extension Discovery.StateMachine {
         let (known, refusesUnixSockets) = (pools[pool.name], pool.needsAddresses || forDatagrams.contains(index))
         // An unchanged pool becomes stale only when its lists change.
         if known?.pool != pool || known?.refusesUnixSockets != refusesUnixSockets { stale.insert(pool.name) }
-        var watched = known ?? Watched(pool: pool, index: index, refusesUnixSockets: refusesUnixSockets)
+        var watched = known ?? WatchedPool(pool: pool, index: index, refusesUnixSockets: refusesUnixSockets)
         (watched.pool, watched.index, watched.refusesUnixSockets) = (pool, index, refusesUnixSockets)
         watched.additions = additions[pool.name] ?? []
         pools[pool.name] = watched
@@ -139,7 +139,7 @@ extension Discovery.StateMachine {
     /// Replaces externally supplied backend lists by name.
     ///
     /// A nil value removes the list.
-    mutating func supply(_ changed: [String: [ListedBackend]?]) {
+    mutating func supply(_ changed: [String: [BackendListEntry]?]) {
         for (name, backends) in changed {
             lists.supplied[name] = backends
             stale.formUnion(suppliedPools[name] ?? [])
@@ -168,7 +168,7 @@ extension Discovery.StateMachine {
     /// A pool's backends without operator overrides, or nil if the pool is not watched.
     func ownBackends(of name: String) -> [Pool.Backend]? {
         pools[name].map { watched in
-            Composition(
+            PoolComposition(
                 watched.pool,
                 additions: [],
                 lists: lists,
@@ -209,11 +209,11 @@ extension Discovery.StateMachine {
 
 extension Discovery.StateMachine {
     /// The lists that a pool's backends are made from.
-    private struct Needs {
+    private struct RequiredLists {
         var hosts: Set<String> = []
         var services: Set<String> = []
         var files: Set<String> = []
-        var remote: Set<RemotePlace> = []
+        var remote: Set<RemoteListKey> = []
         var families: Set<Endpoint> = []
     }
 
@@ -225,16 +225,16 @@ extension Discovery.StateMachine {
         var waiting: Set<String> = []
         for name in stale {
             guard let watched = pools[name] else { continue }
-            var needs = Needs()
+            var needs = RequiredLists()
             for source in watched.pool.sources {
                 switch source.kind {
                 case .services(let service): needs.services.insert(service.lowercased())
                 case .file(let path): needs.files.insert(path)
-                case .url(let list): needs.remote.insert(RemotePlace(pool: name, name: list.name))
+                case .url(let list): needs.remote.insert(RemoteListKey(pool: name, name: list.name))
                 case .supplied: break
                 }
             }
-            let composed = Composition(
+            let composed = PoolComposition(
                 watched.pool,
                 additions: watched.additions,
                 lists: lists,
@@ -262,7 +262,7 @@ extension Discovery.StateMachine {
         return news
     }
 
-    private mutating func need(_ needs: Needs, for pool: String, at now: ContinuousClock.Instant) {
+    private mutating func need(_ needs: RequiredLists, for pool: String, at now: ContinuousClock.Instant) {
         lists.hosts.need(needs.hosts, for: pool, at: now)
         lists.services.need(needs.services, for: pool, at: now)
         lists.files.need(needs.files, for: pool, at: now)
@@ -271,14 +271,14 @@ extension Discovery.StateMachine {
     }
 
     /// The lookups to begin now, at most `limit` of each kind.
-    mutating func begin(at now: ContinuousClock.Instant, limit: Int) -> [Look] {
-        let families = lists.families.begin(at: now, limit: limit).map { endpoint -> Look in
+    mutating func begin(at now: ContinuousClock.Instant, limit: Int) -> [Lookup] {
+        let families = lists.families.begin(at: now, limit: limit).map { endpoint -> Lookup in
             guard case .host(let host, _) = endpoint else { return .family(endpoint, []) }
             return .family(endpoint, lists.hosts[host]?.held.values ?? [])
         }
-        return lists.hosts.begin(at: now, limit: limit).map(Look.host)
-            + lists.services.begin(at: now, limit: limit).map(Look.service)
-            + lists.remote.begin(at: now, limit: limit).map(Look.remote)
+        return lists.hosts.begin(at: now, limit: limit).map(Lookup.host)
+            + lists.services.begin(at: now, limit: limit).map(Lookup.service)
+            + lists.remote.begin(at: now, limit: limit).map(Lookup.remote)
             + families
     }
 
@@ -291,11 +291,11 @@ extension Discovery.StateMachine {
     ///
     /// - Returns: An event to log, with the affected pools.
     mutating func receive(
-        _ answer: Answer,
+        _ answer: Completion,
         at now: ContinuousClock.Instant,
         chance: Double
-    ) -> (news: ListNews, pools: Set<String>)? {
-        let outcome: ListOutcome
+    ) -> (news: DiscoveryEvent, pools: Set<String>)? {
+        let outcome: LookupEffects
         let pools: Set<String>?
         switch answer {
         case .host(let name, let answer, let told):
@@ -321,7 +321,7 @@ extension Discovery.StateMachine {
     }
 
     /// Refetches URL lists immediately, because a reload changed their settings.
-    mutating func hurry(_ places: [RemotePlace], at now: ContinuousClock.Instant) {
+    mutating func hurry(_ places: [RemoteListKey], at now: ContinuousClock.Instant) {
         for place in places { lists.remote.hurry(place, at: now) }
     }
 

@@ -21,13 +21,13 @@ package final class Discovery: Sendable {
     private static let shownLimit = 10
 
     private let lookup: any NameLookup
-    private let files = BackendFiles()
-    private let remote: RemoteLists
+    private let files = BackendFileWatcher()
+    private let remote: RemoteListFetcher
     private let logger: Logger
     /// How long startup or reload waits for first results, so that an unresponsive DNS server cannot block it.
     private let patience: Duration
     let state = Mutex(StateMachine())
-    private let members = Mutex<MemberLists?>(nil)
+    private let members = Mutex<PeerListQueries?>(nil)
     /// The randomly seeded state of ``jitter``.
     private let turn = Atomic<UInt64>(.random(in: 0 ... .max))
 
@@ -45,7 +45,7 @@ package final class Discovery: Sendable {
         patience: Duration = .seconds(3)
     ) {
         self.lookup = lookup
-        remote = RemoteLists(fetching: fetch)
+        remote = RemoteListFetcher(fetching: fetch)
         self.logger = logger
         self.patience = patience
     }
@@ -92,13 +92,13 @@ package final class Discovery: Sendable {
     /// Replaces externally supplied backend lists by name; a nil value removes the list.
     ///
     /// The cost is proportional to their length. ``takeChanges()`` includes them from then on.
-    package func supply(_ lists: [String: [ListedBackend]?]) {
+    package func supply(_ lists: [String: [BackendListEntry]?]) {
         state.withLock { $0.supply(lists) }
         advance()
     }
 
     /// Sets the functions that query other cluster members when a lookup fails.
-    package func apply(_ members: MemberLists) { self.members.withLock { $0 = members } }
+    package func apply(_ members: PeerListQueries) { self.members.withLock { $0 = members } }
 
     /// The addresses of a host that a pool needs, for other nodes; nil when they are not known.
     package func addresses(of host: String) -> AgedList<ScopedAddress>? {
@@ -113,7 +113,7 @@ package final class Discovery: Sendable {
     /// The backend list from the first URL that `matches` selects, for other nodes.
     ///
     /// Nil if unknown.
-    package func backends(at isMeant: (RemotePlace) -> Bool) -> AgedList<ListedBackend>? {
+    package func backends(at isMeant: (RemoteListKey) -> Bool) -> AgedList<BackendListEntry>? {
         guard let place = remote.places.first(where: isMeant) else { return nil }
         return state.withLock { $0.lists.remote[place]?.held.aged(at: .now) }
     }
@@ -163,7 +163,7 @@ package final class Discovery: Sendable {
     package var unreadLists: [String]? { state.withLock { $0.lists.areEmpty ? nil : $0.unread } }
 
     /// The state of all lists that pools' backends are made from.
-    package var report: [SourceReport] { state.withLock { $0.report(at: .now) } }
+    package var report: [DiscoverySourceStatus] { state.withLock { $0.report(at: .now) } }
 
     // MARK: Lookups
 
@@ -183,7 +183,7 @@ package final class Discovery: Sendable {
         files.look(at: paths) { path, answer in self.receive(.file(path, answer)) }
     }
 
-    private func answer(to look: StateMachine.Look) async -> StateMachine.Answer {
+    private func answer(to look: StateMachine.Lookup) async -> StateMachine.Completion {
         switch look {
         case .host(let name):
             let isNew = state.withLock { $0.lists.hosts[name]?.held.wasRead != true }
@@ -207,7 +207,7 @@ package final class Discovery: Sendable {
             let told = await members.withLock { $0 }?.backends(place)
             return .remote(place, answer, interval: interval, told: told)
         case .family(let endpoint, let addresses):
-            return .family(endpoint, await FamilyProbe.answer(endpoint, addresses))
+            return .family(endpoint, await AddressFamilyProbe.answer(endpoint, addresses))
         }
     }
 
@@ -216,17 +216,17 @@ package final class Discovery: Sendable {
     /// `isNew`: Whether the list was never loaded. If so, peers race a slow DNS server, because startup is waiting.
     private func first<Value>(
         isNew: Bool,
-        _ ask: @escaping @Sendable () async -> NameAnswer<Value>,
-        or askMembers: @escaping @Sendable (MemberLists) async -> AgedList<Value>?
-    ) async -> (NameAnswer<Value>, AgedList<Value>?) {
+        _ ask: @escaping @Sendable () async -> DiscoveryResult<Value>,
+        or askMembers: @escaping @Sendable (PeerListQueries) async -> AgedList<Value>?
+    ) async -> (DiscoveryResult<Value>, AgedList<Value>?) {
         let members = members.withLock { $0 }
-        @Sendable func both() async -> (NameAnswer<Value>, AgedList<Value>?) {
+        @Sendable func both() async -> (DiscoveryResult<Value>, AgedList<Value>?) {
             let answer = await ask()
             guard case .failed = answer, let members else { return (answer, nil) }
             return (answer, await askMembers(members))
         }
         guard isNew, let members else { return await both() }
-        let (answers, first) = AsyncStream.makeStream(of: (NameAnswer<Value>, AgedList<Value>?).self)
+        let (answers, first) = AsyncStream.makeStream(of: (DiscoveryResult<Value>, AgedList<Value>?).self)
         Task { first.yield(await both()) }
         let others = Task {
             while (try? await Task.sleep(for: Self.memberPause)) != nil {
@@ -240,7 +240,7 @@ package final class Discovery: Sendable {
         return (.failed(reason: "the lookup was cancelled"), nil)
     }
 
-    private func receive(_ answer: StateMachine.Answer) {
+    private func receive(_ answer: StateMachine.Completion) {
         guard let (news, pools) = state.withLock({ $0.receive(answer, at: .now, chance: chance) }) else { return }
         var metadata: Logger.Metadata = ["pool": "\(pools.sorted().joined(separator: ", "))", "list": "\(answer.name)"]
         switch news {
@@ -275,7 +275,7 @@ extension Configuration {
     }
 }
 
-extension Discovery.StateMachine.Answer {
+extension Discovery.StateMachine.Completion {
     /// The name of what was looked up.
     fileprivate var name: String {
         switch self {

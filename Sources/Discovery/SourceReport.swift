@@ -1,5 +1,5 @@
 /// The state of a list that some of a pool's backends are made from.
-package struct SourceReport: Sendable, Equatable {
+package struct DiscoverySourceStatus: Sendable, Equatable {
     package enum Kind: String, Sendable {
         /// The addresses of a host name.
         case host
@@ -36,7 +36,7 @@ package struct SourceReport: Sendable, Equatable {
 
 extension Discovery.StateMachine {
     /// The states of all lists that pools need, sorted by pool.
-    func report(at now: ContinuousClock.Instant) -> [SourceReport] {
+    func report(at now: ContinuousClock.Instant) -> [DiscoverySourceStatus] {
         poolNames.flatMap { pool in
             reports(.file, lists.files, of: pool, at: now) { $0 }
                 + reports(.url, lists.remote, of: pool, at: now, named: \.name)
@@ -46,16 +46,16 @@ extension Discovery.StateMachine {
     }
 
     private func reports<Key, Value>(
-        _ kind: SourceReport.Kind,
+        _ kind: DiscoverySourceStatus.Kind,
         _ lists: WatchedLists<Key, Value>,
         of pool: String,
         at now: ContinuousClock.Instant,
         named name: (Key) -> String
-    ) -> [SourceReport] {
+    ) -> [DiscoverySourceStatus] {
         lists.keys(of: pool).sorted { name($0) < name($1) }.compactMap { key in
             guard let list = lists[key] else { return nil }
             let held = list.held
-            let state: SourceReport.State =
+            let state: DiscoverySourceStatus.State =
                 if !held.isKnown {
                     .unknown
                 } else if held.trouble == nil {
@@ -63,7 +63,7 @@ extension Discovery.StateMachine {
                 } else {
                     held.values.isEmpty ? .missing : .held
                 }
-            return SourceReport(
+            return DiscoverySourceStatus(
                 pool: pool,
                 kind: kind,
                 name: name(key),

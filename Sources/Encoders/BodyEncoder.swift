@@ -17,9 +17,9 @@ package protocol BodyEncoder: AnyObject {
     /// - Returns: The progress. Until it is done, call again with the remaining input and the same mode.
     func encode(
         _ input: UnsafeRawBufferPointer,
-        _ purpose: EncodingPurpose,
+        _ purpose: FlushMode,
         into output: UnsafeMutableRawBufferPointer
-    ) -> EncodingStep
+    ) -> EncodingProgress
 
     /// Resets the encoder for a new body, even in the middle of one.
     ///
@@ -28,7 +28,7 @@ package protocol BodyEncoder: AnyObject {
 }
 
 /// Whether an encoder may buffer its input.
-package enum EncodingPurpose: Sendable {
+package enum FlushMode: Sendable {
     /// Buffering is allowed, because more input follows soon.
     case more
     /// All input so far must be emitted.
@@ -38,7 +38,7 @@ package enum EncodingPurpose: Sendable {
 }
 
 /// The result of one step of an encoder.
-package struct EncodingStep: Equatable, Sendable {
+package struct EncodingProgress: Equatable, Sendable {
     /// The number of input bytes consumed.
     package var read: Int
     /// The number of output bytes written.

@@ -14,7 +14,7 @@ extension ContentCoding {
     /// - Returns: Nil if out of memory.
     package func encoder(level: Int, isSmall: Bool) -> (any BodyEncoder)? {
         switch self {
-        case .gzip where level <= Self.quickMax && !isSmall: QuickGzipEncoder()
+        case .gzip where level <= Self.quickMax && !isSmall: FastGzipEncoder()
         case .gzip: GzipEncoder(level: level, isSmall: isSmall)
         case .zstd: ZstdEncoder(level: level, isSmall: isSmall)
         }

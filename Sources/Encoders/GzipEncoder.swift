@@ -47,9 +47,9 @@ package final class GzipEncoder: BodyEncoder {
 
     package func encode(
         _ input: UnsafeRawBufferPointer,
-        _ purpose: EncodingPurpose,
+        _ purpose: FlushMode,
         into output: UnsafeMutableRawBufferPointer
-    ) -> EncodingStep {
+    ) -> EncodingProgress {
         // zlib takes a mutable pointer, and only reads the input.
         let source = input.baseAddress?.assumingMemoryBound(to: Bytef.self)
         self.stream.pointee.next_in = UnsafeMutablePointer(mutating: source)
@@ -68,6 +68,6 @@ package final class GzipEncoder: BodyEncoder {
         self.stream.pointee.next_out = nil
         // When the output is full, there may be more to write.
         let isDone = purpose == .end ? result == Z_STREAM_END : left == 0 && room > 0
-        return EncodingStep(read: input.count - Int(left), written: output.count - Int(room), isDone: isDone)
+        return EncodingProgress(read: input.count - Int(left), written: output.count - Int(room), isDone: isDone)
     }
 }

@@ -4,7 +4,7 @@ package import HTTPWire
 /// A gzip encoder based on ISA-L.
 ///
 /// It matches the ratio of zlib's fastest level in a third of the time.
-package final class QuickGzipEncoder: BodyEncoder {
+package final class FastGzipEncoder: BodyEncoder {
     private let stream: UnsafeMutablePointer<isal_zstream>
     private let memory: UnsafeMutablePointer<UInt8>
 
@@ -36,9 +36,9 @@ package final class QuickGzipEncoder: BodyEncoder {
 
     package func encode(
         _ input: UnsafeRawBufferPointer,
-        _ purpose: EncodingPurpose,
+        _ purpose: FlushMode,
         into output: UnsafeMutableRawBufferPointer
-    ) -> EncodingStep {
+    ) -> EncodingProgress {
         // The library takes a mutable pointer, and only reads the input.
         let source = input.baseAddress?.assumingMemoryBound(to: UInt8.self)
         self.stream.pointee.next_in = UnsafeMutablePointer(mutating: source)
@@ -55,6 +55,6 @@ package final class QuickGzipEncoder: BodyEncoder {
         // When the output is full, there may be more to write.
         let isDone =
             purpose == .end ? self.stream.pointee.internal_state.state == ZSTATE_END : left == 0 && room > 0
-        return EncodingStep(read: input.count - Int(left), written: output.count - Int(room), isDone: isDone)
+        return EncodingProgress(read: input.count - Int(left), written: output.count - Int(room), isDone: isDone)
     }
 }

@@ -39,9 +39,9 @@ package final class ZstdEncoder: BodyEncoder {
 
     package func encode(
         _ input: UnsafeRawBufferPointer,
-        _ purpose: EncodingPurpose,
+        _ purpose: FlushMode,
         into output: UnsafeMutableRawBufferPointer
-    ) -> EncodingStep {
+    ) -> EncodingProgress {
         var source = ZSTD_inBuffer(src: input.baseAddress, size: input.count, pos: 0)
         var target = ZSTD_outBuffer(dst: output.baseAddress, size: output.count, pos: 0)
         let directive =
@@ -52,6 +52,6 @@ package final class ZstdEncoder: BodyEncoder {
             }
         let left = ZSTD_compressStream2(self.context, &target, &source, directive)
         let isDone = source.pos == source.size && (purpose == .more || left == 0)
-        return EncodingStep(read: source.pos, written: target.pos, isDone: isDone)
+        return EncodingProgress(read: source.pos, written: target.pos, isDone: isDone)
     }
 }

@@ -2,7 +2,7 @@ import Base
 import HTTPWire
 
 /// The response to a static file request.
-package enum FileAnswer {
+package enum FileResponse {
     /// A complete response in memory.
     ///
     /// `head` excludes the final empty line.
@@ -13,22 +13,22 @@ package enum FileAnswer {
     case folder
 }
 
-struct FileHead {
-    private let facts: FileFacts
+struct FileResponseHead {
+    private let facts: StaticFileMetadata
     private let type: [UInt8]
     /// The coding of a precompressed file; nil for the original.
     private let coding: ContentCoding?
     /// Whether the response depends on Accept-Encoding.
     private let isChosen: Bool
 
-    init(_ facts: FileFacts, type: [UInt8], coding: ContentCoding?, isChosen: Bool) {
+    init(_ facts: StaticFileMetadata, type: [UInt8], coding: ContentCoding?, isChosen: Bool) {
         self.facts = facts
         self.type = type
         self.coding = coding
         self.isChosen = isChosen
     }
 
-    static func status(of verdict: FileConditions.Verdict) -> Int {
+    static func status(of verdict: FilePreconditions.Outcome) -> Int {
         switch verdict {
         case .whole: 200
         case .part: 206
@@ -39,11 +39,11 @@ struct FileHead {
     }
 
     /// The status line and headers, without the final empty line.
-    func text(for verdict: FileConditions.Verdict) -> [UInt8] {
+    func text(for verdict: FilePreconditions.Outcome) -> [UInt8] {
         let status = Self.status(of: verdict)
         var head: [UInt8] = []
         head.reserveCapacity(320)
-        head += "HTTP/1.1 \(status) \(StatusPhrase.of(status))\r\n".utf8
+        head += "HTTP/1.1 \(status) \(ReasonPhrase.of(status))\r\n".utf8
         switch verdict {
         case .whole: self.describe(length: self.facts.size, in: &head)
         case .part(let part):

@@ -1,7 +1,7 @@
 import HTTPWire
 
 /// A static file request, copied so that it can outlive the request buffer.
-package struct FileQuestion: Sendable {
+package struct StaticFileLookup: Sendable {
     /// The normalized path, after the route's rewrite.
     package let path: [UInt8]
     /// Whether the method is HEAD.
@@ -11,7 +11,7 @@ package struct FileQuestion: Sendable {
     /// The Accept-Encoding value; empty if absent.
     package let codings: [UInt8]
     /// The conditional and range headers, if any.
-    let conditions: FileConditions?
+    let conditions: FilePreconditions?
     /// Whether this is an unconditional request for the whole, untransformed file.
     package var isPlain: Bool { !self.isHead && !self.isStreamed && self.conditions == nil }
 
@@ -23,12 +23,12 @@ package struct FileQuestion: Sendable {
         self.isHead = isHead
         self.isStreamed = isStreamed
         self.codings = field("accept-encoding")
-        self.conditions = FileConditions(field)
+        self.conditions = FilePreconditions(field)
     }
 }
 
 /// A request's preconditions (RFC 9110 section 13) and byte range (section 14).
-struct FileConditions {
+struct FilePreconditions {
     private let match: [UInt8]
     private let noneMatch: [UInt8]
     private let modifiedSince: [UInt8]
@@ -47,7 +47,7 @@ struct FileConditions {
         if all.allSatisfy(\.isEmpty) { return nil }
     }
 
-    enum Verdict: Equatable {
+    enum Outcome: Equatable {
         case whole
         case part(Range<Int>)
         /// The client's copy is current.
@@ -59,7 +59,7 @@ struct FileConditions {
     }
 
     /// Evaluates the preconditions in the order of RFC 9110 section 13.2.2.
-    func verdict(on file: FileFacts) -> Verdict {
+    func verdict(on file: StaticFileMetadata) -> Outcome {
         if !self.match.isEmpty {
             guard Self.names(self.match, file.tag, isWeak: false) else { return .failed }
         } else if let date = HTTPDate.seconds(self.unmodifiedSince), file.modified > date {
@@ -74,7 +74,7 @@ struct FileConditions {
     }
 
     /// Whether Range is present and If-Range, if any, matches the file.
-    private func isForRange(_ file: FileFacts) -> Bool {
+    private func isForRange(_ file: StaticFileMetadata) -> Bool {
         guard !self.range.isEmpty else { return false }
         guard !self.rangeCondition.isEmpty else { return true }
         return self.rangeCondition == file.tag || HTTPDate.seconds(self.rangeCondition) == file.modified
@@ -95,7 +95,7 @@ struct FileConditions {
     /// Parses Range.
     ///
     /// Invalid and multipart ranges select the whole file, as the RFC allows.
-    private static func part(_ range: [UInt8], of size: Int) -> Verdict {
+    private static func part(_ range: [UInt8], of size: Int) -> Outcome {
         let text = String(decoding: range, as: UTF8.self).lowercased()
         guard text.hasPrefix("bytes=") else { return .whole }
         let ends = text.dropFirst("bytes=".count).split(separator: "-", omittingEmptySubsequences: false)
@@ -126,7 +126,7 @@ extension Int {
 }
 
 /// The file metadata used in response headers.
-struct FileFacts {
+struct StaticFileMetadata {
     let size: Int
     /// The modification time in Unix seconds.
     let modified: Int

@@ -2,7 +2,7 @@ import CLinux
 import Glibc
 
 /// The reason a static file cannot be served.
-package enum FileFault: Error, Equatable {
+package enum StaticFileError: Error, Equatable {
     /// No servable file exists at this path.
     case missing
     /// The operation needs disk I/O and the caller must not block.
@@ -16,13 +16,13 @@ package enum FileFault: Error, Equatable {
 }
 
 /// An open directory that confines file lookups.
-struct Folder: ~Copyable {
+struct DirectoryHandle: ~Copyable {
     private let descriptor: CInt
 
     /// Opens the directory.
     ///
     /// This is done per request, because many sites deploy by switching a symlink.
-    init(_ path: String, mayWait: Bool) throws(FileFault) {
+    init(_ path: String, mayWait: Bool) throws(StaticFileError) {
         self.descriptor = try Self.open(
             Array(path.utf8),
             in: AT_FDCWD,
@@ -35,7 +35,7 @@ struct Folder: ~Copyable {
     deinit { close(self.descriptor) }
 
     /// Opens a path beneath the directory.
-    func open(_ path: [UInt8], _ flags: CInt, mayWait: Bool) throws(FileFault) -> CInt {
+    func open(_ path: [UInt8], _ flags: CInt, mayWait: Bool) throws(StaticFileError) -> CInt {
         try Self.open(path, in: self.descriptor, flags, resolve: CLINUX_BENEATH, mayWait: mayWait)
     }
 
@@ -45,7 +45,7 @@ struct Folder: ~Copyable {
         _ flags: CInt,
         resolve: CInt,
         mayWait: Bool
-    ) throws(FileFault) -> CInt {
+    ) throws(StaticFileError) -> CInt {
         var opening = clinux_opening(
             flags: UInt64(flags),
             mode: 0,

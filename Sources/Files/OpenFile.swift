@@ -25,7 +25,7 @@ package final class OpenFile: Sendable {
     ///   - directory: The root directory.
     ///   - mayBlock: Whether blocking disk I/O is allowed.
     /// - Throws: If the file is missing or cannot be opened.
-    init?(_ path: [UInt8], below folder: borrowing Folder, mayWait: Bool) throws(FileFault) {
+    init?(_ path: [UInt8], below folder: borrowing DirectoryHandle, mayWait: Bool) throws(StaticFileError) {
         guard Self.openCount.load(ordering: .relaxed) < Self.openMax else { throw .tooManyOpen }
         // Without O_NONBLOCK, opening a FIFO would block until it has a writer.
         let flags = O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NONBLOCK
@@ -45,7 +45,7 @@ package final class OpenFile: Sendable {
         Self.openCount.subtract(1, ordering: .relaxed)
     }
 
-    package enum Reading: Equatable {
+    package enum ReadResult: Equatable {
         case bytes(Int)
         /// The data is not in the page cache.
         case wouldWait
@@ -56,7 +56,7 @@ package final class OpenFile: Sendable {
     /// Fills `memory` from `offset`.
     ///
     /// `mayBlock` allows blocking disk I/O.
-    package func read(from offset: Int, into memory: UnsafeMutableRawBufferPointer, mayWait: Bool) -> Reading {
+    package func read(from offset: Int, into memory: UnsafeMutableRawBufferPointer, mayWait: Bool) -> ReadResult {
         var filled = 0
         while filled < memory.count {
             var piece = clinux_bytes(

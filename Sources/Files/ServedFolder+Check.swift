@@ -1,7 +1,7 @@
 package import ApusConfiguration
 import Glibc
 
-extension ServedFolder {
+extension StaticFileServer {
     /// The directories that the packaged systemd units hide (`ProtectHome=` in systemd.exec(5)).
     private static let hidden = ["/home", "/root", "/run/user"]
 

@@ -4,9 +4,9 @@ import HTTPWire
 /// Serves static files from a directory.
 ///
 /// Nothing is cached, so the next request sees any change to a file.
-package final class ServedFolder: Sendable {
+package final class StaticFileServer: Sendable {
     /// One path pattern to try, like an entry of nginx's `try_files`.
-    private struct Place {
+    private struct CandidatePath {
         let beginning: [UInt8]
         /// The text after the request path; nil if the pattern does not include the request path.
         let ending: [UInt8]?
@@ -21,7 +21,7 @@ package final class ServedFolder: Sendable {
         func path(for path: [UInt8]) -> [UInt8] {
             guard let ending = self.ending else { return self.beginning }
             // Avoid a double slash between the path and the suffix.
-            let isDouble = path.last == ServedFolder.slash && ending.first == ServedFolder.slash
+            let isDouble = path.last == StaticFileServer.slash && ending.first == StaticFileServer.slash
             return self.beginning + path + (isDouble ? ending.dropFirst() : ending[...])
         }
     }
@@ -34,7 +34,7 @@ package final class ServedFolder: Sendable {
     private static let wellKnown = Array(".well-known".utf8)
 
     private let path: String
-    private let places: [Place]
+    private let places: [CandidatePath]
     private let index: [[UInt8]]
     private let codings: [ContentCoding]
     private let showsHidden: Bool
@@ -42,7 +42,7 @@ package final class ServedFolder: Sendable {
 
     package init(_ files: Route.Files) {
         self.path = files.folder
-        self.places = files.places.map { Place($0) }
+        self.places = files.places.map { CandidatePath($0) }
         self.index = files.index.map { Array($0.utf8) }
         self.codings = files.isPrecompressed ? [.zstd, .gzip] : []
         self.showsHidden = files.showsHidden
@@ -52,9 +52,9 @@ package final class ServedFolder: Sendable {
     /// Looks up the requested file.
     ///
     /// Unless `mayBlock` is set, this may throw ``FileFault/wouldBlock``.
-    package func answer(_ question: FileQuestion, mayWait: Bool) throws(FileFault) -> FileAnswer {
+    package func answer(_ question: StaticFileLookup, mayWait: Bool) throws(StaticFileError) -> FileResponse {
         guard self.showsHidden || !Self.isHidden(question.path), !question.path.contains(0) else { throw .missing }
-        let folder = try Folder(self.path, mayWait: mayWait)
+        let folder = try DirectoryHandle(self.path, mayWait: mayWait)
         var last: [UInt8]?
         for place in self.places {
             let path = place.path(for: question.path)
@@ -78,10 +78,10 @@ package final class ServedFolder: Sendable {
     /// The response for the file at `path`; nil if there is none.
     private func find(
         _ path: [UInt8],
-        _ question: FileQuestion,
-        below folder: borrowing Folder,
+        _ question: StaticFileLookup,
+        below folder: borrowing DirectoryHandle,
         mayWait: Bool
-    ) throws(FileFault) -> FileAnswer? {
+    ) throws(StaticFileError) -> FileResponse? {
         let path = Array(path.drop { $0 == Self.slash })
         var codings = self.codings
         while !codings.isEmpty,
@@ -93,16 +93,16 @@ package final class ServedFolder: Sendable {
             }
             codings.removeAll { $0 == coding }
         }
-        return try Self.open(path, below: folder, mayWait: mayWait).map { file throws(FileFault) in
+        return try Self.open(path, below: folder, mayWait: mayWait).map { file throws(StaticFileError) in
             try self.answer(question, with: file, path, nil, mayWait: mayWait)
         }
     }
 
     private static func open(
         _ path: [UInt8],
-        below folder: borrowing Folder,
+        below folder: borrowing DirectoryHandle,
         mayWait: Bool
-    ) throws(FileFault) -> OpenFile? {
+    ) throws(StaticFileError) -> OpenFile? {
         do {
             return try OpenFile(path, below: folder, mayWait: mayWait)
         } catch .missing {
@@ -111,15 +111,15 @@ package final class ServedFolder: Sendable {
     }
 
     private func answer(
-        _ question: FileQuestion,
+        _ question: StaticFileLookup,
         with file: OpenFile,
         _ path: [UInt8],
         _ coding: ContentCoding?,
         mayWait: Bool
-    ) throws(FileFault) -> FileAnswer {
-        let facts = FileFacts(size: file.size, modified: file.modified)
+    ) throws(StaticFileError) -> FileResponse {
+        let facts = StaticFileMetadata(size: file.size, modified: file.modified)
         let verdict = question.conditions?.verdict(on: facts) ?? .whole
-        let head = FileHead(facts, type: self.types.type(of: path), coding: coding, isChosen: !self.codings.isEmpty)
+        let head = FileResponseHead(facts, type: self.types.type(of: path), coding: coding, isChosen: !self.codings.isEmpty)
             .text(for: verdict)
         let part: Range<Int> =
             switch verdict {
@@ -129,14 +129,14 @@ package final class ServedFolder: Sendable {
             }
         guard question.isStreamed || (!question.isHead && part.count > Self.smallMax) else {
             let body = question.isHead ? [] : try Self.read(part, of: file, mayWait: mayWait)
-            return .small(status: FileHead.status(of: verdict), head: head, body: body)
+            return .small(status: FileResponseHead.status(of: verdict), head: head, body: body)
         }
-        return .large(status: FileHead.status(of: verdict), head: head, file, part)
+        return .large(status: FileResponseHead.status(of: verdict), head: head, file, part)
     }
 
-    private static func read(_ part: Range<Int>, of file: OpenFile, mayWait: Bool) throws(FileFault) -> [UInt8] {
+    private static func read(_ part: Range<Int>, of file: OpenFile, mayWait: Bool) throws(StaticFileError) -> [UInt8] {
         guard !part.isEmpty else { return [] }
-        var reading = OpenFile.Reading.failed
+        var reading = OpenFile.ReadResult.failed
         let bytes = [UInt8](unsafeUninitializedCapacity: part.count) { memory, count in
             reading = file.read(from: part.lowerBound, into: UnsafeMutableRawBufferPointer(memory), mayWait: mayWait)
             count = reading == .bytes(part.count) ? part.count : 0

@@ -1,5 +1,5 @@
 /// The time of a step: a monotonic time for intervals, and a wall clock for what must survive restarts.
-package struct GossipMoment: Sendable, Equatable {
+package struct GossipTime: Sendable, Equatable {
     /// Time since an arbitrary origin; never goes back.
     package var monotonic: Duration
     /// Milliseconds since 1970; may jump either way.
@@ -33,7 +33,7 @@ package enum GossipEvent: Sendable {
     ///
     /// The response and sender are nil if the peer was unreachable or timed out.
     case exchangeEnded(id: UInt64, answer: [UInt8]?, sender: MemberIdentity?)
-    case facts(NodeFacts)
+    case facts(MemberMetadata)
     /// This node's advertised addresses.
     ///
     /// Older releases use only the first.
@@ -45,19 +45,19 @@ package enum GossipEvent: Sendable {
     /// All of this node's health reports.
     ///
     /// Delivered on each change and at least every second.
-    case opinions([Opinion])
+    case opinions([HealthReport])
     /// An operator set an override on this node.
     ///
     /// A nil value clears it.
-    case decide(Decision.Subject, value: UInt32?, expiry: UInt64?)
+    case decide(BackendOverride.Subject, value: UInt32?, expiry: UInt64?)
     /// Overrides that this node saved before its restart, to be shared with the cluster again.
-    case restored([Decision])
+    case restored([BackendOverride])
     /// An operator permanently removed a member that is dead or has left.
     case forget(String)
     /// An operator requested a connectivity check between all members.
     case surveyPaths
     /// A local DNS lookup failed, so other members should be queried.
-    case findName(NameList.Question)
+    case findName(PeerLookupResult.Question)
     /// The hash of this node's certificates.
     ///
     /// The first such event enables certificate sharing.
@@ -83,7 +83,7 @@ package enum GossipEffect: Sendable, Equatable {
     /// Another member's load; contains only the backends and pools that the packet named.
     case load(from: MemberIdentity, LoadReport)
     /// Another member's health reports; contains only the backends that the packet named.
-    case opinions(from: MemberIdentity, [Opinion])
+    case opinions(from: MemberIdentity, [HealthReport])
     /// The member is dead, has left or has restarted.
     ///
     /// Discard its load and health reports.
@@ -91,7 +91,7 @@ package enum GossipEffect: Sendable, Equatable {
     /// Save these overrides to disk.
     ///
     /// The list is complete and includes tombstones.
-    case keep([Decision])
+    case keep([BackendOverride])
     /// The cluster's state was fetched from a member for the first time.
     case joined
     /// No other node was found at any seed; the machine keeps looking.
@@ -106,9 +106,9 @@ package enum GossipEffect: Sendable, Equatable {
     /// Peers ignore this machine's packets, so start a new one with a higher epoch.
     case outlived(by: MemberIdentity)
     /// The result of ``GossipEvent/surveyConnectivity``.
-    case surveyed(PathFindings)
+    case surveyed(ConnectivitySurveyResult)
     /// The result of ``GossipEvent/resolveName(_:)``, or nil if no member could resolve the name.
-    case found(NameList.Question, NameList?)
+    case found(PeerLookupResult.Question, PeerLookupResult?)
     /// Another member announces the hash of its certificates.
     case certificateDigest(UInt64, of: MemberIdentity)
     /// The result of a `requestCertificates` event, or nil if the member did not respond.
@@ -116,11 +116,11 @@ package enum GossipEffect: Sendable, Equatable {
     /// Log an event.
     ///
     /// Rate limiting has already been applied.
-    case note(GossipNote)
+    case note(GossipLogEvent)
 }
 
 /// A gossip event to log for the operator.
-package enum GossipNote: Sendable, Equatable {
+package enum GossipLogEvent: Sendable, Equatable {
     /// A member came up or came back.
     case memberUp(MemberIdentity)
     case memberSuspect(MemberIdentity, accuser: String)
@@ -134,9 +134,9 @@ package enum GossipNote: Sendable, Equatable {
     /// Members reply to this node's packets, but their unsolicited packets do not arrive at its advertised address.
     case unreached(at: PeerAddress)
     /// One type of traffic is blocked between this node and a member, or all members if `isEverywhere` is set.
-    case blocked(LinkFault, with: MemberIdentity, isEverywhere: Bool)
+    case blocked(LinkFailure, with: MemberIdentity, isEverywhere: Bool)
     /// A fault reported by ``blocked(_:with:isEverywhere:)`` has ended.
-    case unblocked(LinkFault, with: MemberIdentity)
+    case unblocked(LinkFailure, with: MemberIdentity)
     /// A member reports that its TCP connections to this node fail.
     case closed(to: MemberIdentity)
     /// This node and a member cannot reach each other, though other members reach both.

@@ -9,7 +9,7 @@ import Base
 /// updates, and digests and state transfers for anti-entropy. Load reports carry absolute values and go directly to
 /// every member.
 package struct GossipMachine: Sendable {
-    enum Life: Sendable {
+    enum Lifecycle: Sendable {
         /// Not started yet.
         case idle
         /// Participating in the cluster.
@@ -28,7 +28,7 @@ package struct GossipMachine: Sendable {
     var time = Duration.zero
     /// The wall clock, in milliseconds since 1970.
     var wall: UInt64 = 0
-    var life = Life.idle
+    var life = Lifecycle.idle
     var startedAt = Duration.zero
     /// Whether the cluster's state was fetched, or there is no other node to fetch it from.
     var isJoined = false
@@ -39,52 +39,52 @@ package struct GossipMachine: Sendable {
     /// Set while a newer node has this node's name.
     ///
     /// This node then only observes the cluster.
-    var taken: Taking?
+    var taken: NameConflictState?
 
     var table: MemberTable
     var localHealth: LocalHealth
-    var roundTrips: RoundTrips
+    var roundTrips: RTTEstimator
     var order = ProbeOrder()
     var probes: [Probe] = []
     var relayedProbes: [RelayedProbe] = []
     var suspicions: [Suspicion] = []
-    var verifications = Verifications()
+    var verifications = LivenessVerifications()
     var lastSequence: UInt64
 
-    var news = NewsQueue()
+    var news = GossipUpdateQueue()
     /// Messages that were just broadcast, to be repeated with the next load report.
-    var echoes: [Echo] = []
-    var ownLoad = OwnLoad()
+    var echoes: [Rebroadcast] = []
+    var ownLoad = LocalLoad()
     /// The ``MemberTable/liveVersion`` at which the full load and health reports were last sent.
     var greetedVersion: UInt64 = 0
     var relayPlan = RelayPlan()
     var relayBatch = RelayBatch()
     var clock = HybridClock()
-    var decisions: DecisionStore
+    var decisions: OverrideStore
     var seeds: SeedList
     /// The last ping to a seed, to find out which of them is the node itself.
     var seedPing: (sequence: UInt64, address: PeerAddress)?
-    var exchanges = Exchanges()
-    var digestWatch = DigestWatch()
+    var exchanges = PendingExchanges()
+    var digestWatch = AntiEntropyScheduler()
     /// The connectivity checks between members.
-    var paths = MemberPaths()
+    var paths = ConnectivityState()
     /// DNS lookups delegated to peers after failing locally.
-    var names = NameSearch()
+    var names = PeerResolver()
     /// The hash of this node's certificates; nil when it shares none.
     var certificateDigest: UInt64?
     /// The changes made by the merge in progress; nil when there is none.
     var merged: MergedChanges?
-    var links = Links()
+    var links = LinkMonitor()
 
-    var agenda = Agenda()
-    var notes = NoteLimits()
-    var broadcasts = EventAllowance(burst: 32, perSecond: 20)
-    var introductions = EventAllowance(burst: 16, perSecond: 20)
-    var sendFailures = EventAllowance(burst: 2, perSecond: 2)
+    var agenda = GossipTimers()
+    var notes = GossipLogLimiter()
+    var broadcasts = EventRateLimiter(burst: 32, perSecond: 20)
+    var introductions = EventRateLimiter(burst: 16, perSecond: 20)
+    var sendFailures = EventRateLimiter(burst: 2, perSecond: 2)
 
     var effects: [GossipEffect] = []
     var isViewStale = true
-    var inForce: [Decision] = []
+    var inForce: [BackendOverride] = []
 
     /// Creates an idle machine whose random choices derive from `seed`.
     ///
@@ -92,27 +92,27 @@ package struct GossipMachine: Sendable {
     package init(
         own: MemberIdentity,
         address: PeerAddress,
-        facts: NodeFacts,
+        facts: MemberMetadata,
         settings: GossipSettings = GossipSettings(),
         seed: UInt64
     ) {
         self.own = own
         self.settings = settings
-        ownHash = Mixing.hash(own.name)
+        ownHash = HashMixer.hash(own.name)
         random = SeededGenerator(seed: seed)
         lastSequence = random.next() &>> 24
         let record = MemberRecord(identity: own, incarnation: 0, state: .alive, address: address, facts: facts)
         table = MemberTable(own: record, versions: settings.versions)
         localHealth = LocalHealth(max: settings.localHealthMax)
-        roundTrips = RoundTrips(range: settings.probeTimeout)
-        decisions = DecisionStore(max: settings.overridesMax, memory: settings.tombstoneMemory.wholeMilliseconds)
+        roundTrips = RTTEstimator(range: settings.probeTimeout)
+        decisions = OverrideStore(max: settings.overridesMax, memory: settings.tombstoneMemory.wholeMilliseconds)
         seeds = SeedList(own: address)
     }
 
     /// Processes one event and returns the effects to execute, in order.
     ///
     /// The monotonic time must not decrease.
-    package mutating func step(now: GossipMoment, event: GossipEvent) -> [GossipEffect] {
+    package mutating func step(now: GossipTime, event: GossipEvent) -> [GossipEffect] {
         advance(to: now)
         handle(event)
         return finish()
@@ -129,10 +129,10 @@ package struct GossipMachine: Sendable {
     /// - Returns: The response payload and the effects to execute. A nil response means that the request is invalid and
     ///   the connection should be closed.
     package mutating func answer(
-        now: GossipMoment,
+        now: GossipTime,
         request: [UInt8],
         sender: MemberIdentity,
-        list: (NameList.Question) -> NameList? = { _ in nil },
+        list: (PeerLookupResult.Question) -> PeerLookupResult? = { _ in nil },
         certificates: ([UInt8]) -> [UInt8]? = { _ in nil }
     ) -> (answer: [UInt8]?, effects: [GossipEffect]) {
         advance(to: now)

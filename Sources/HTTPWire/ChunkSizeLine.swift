@@ -13,7 +13,7 @@ package struct ChunkSizeLine: Equatable, Sendable {
     let isLoose: Bool
 
     /// Thrown when parsing cannot reach the end of the line.
-    enum Stop: Error {
+    enum ParseInterruption: Error {
         case incomplete
         case failed(ChunkedError)
     }
@@ -34,7 +34,7 @@ package struct ChunkSizeLine: Equatable, Sendable {
     }
 
     /// Parses the line at `base`; reads nothing at or beyond `end`.
-    static func parse(_ base: UnsafeRawPointer, to end: Int, from sender: Sender) throws(Stop) -> ChunkSizeLine {
+    static func parse(_ base: UnsafeRawPointer, to end: Int, from sender: MessageOrigin) throws(ParseInterruption) -> ChunkSizeLine {
         var offset = 0
         if sender == .backend { offset = try blanksEnd(base, from: 0, to: end) }
         let start = offset
@@ -46,7 +46,7 @@ package struct ChunkSizeLine: Equatable, Sendable {
             size = size &<< 4 | UInt64(byte & 0xF &+ (byte &>> 6) &* 9)
             offset &+= 1
         }
-        guard size <= FieldFacts.contentLengthMax else { throw .failed(.malformedSize) }
+        guard size <= HeaderSummary.contentLengthMax else { throw .failed(.malformedSize) }
         guard offset < end else { throw .incomplete }
         guard offset > start else { throw .failed(.malformedSize) }
         let hasNeedlessZeros = base[octet: start] == Octet.zero && offset > start + 1
@@ -70,7 +70,7 @@ package struct ChunkSizeLine: Equatable, Sendable {
     }
 
     /// The offset of the LF that ends a backend's size line, skipping extensions without validation.
-    private static func looseEnd(_ base: UnsafeRawPointer, from start: Int, to end: Int) throws(Stop) -> Int {
+    private static func looseEnd(_ base: UnsafeRawPointer, from start: Int, to end: Int) throws(ParseInterruption) -> Int {
         switch base[octet: start] {
         case Octet.space, Octet.tab, Octet.semicolon, Octet.carriageReturn, Octet.lineFeed: break
         default: throw .failed(.malformedSize)
@@ -84,7 +84,7 @@ package struct ChunkSizeLine: Equatable, Sendable {
     /// The offset of the CR after `*( BWS ";" BWS token [ BWS "=" BWS ( token / quoted-string ) ] )`.
     ///
     /// Recipients must accept BWS (RFC 9110, section 5.6.3). Some senders also put it after a size without extensions.
-    private static func extensionsEnd(_ base: UnsafeRawPointer, from start: Int, to end: Int) throws(Stop) -> Int {
+    private static func extensionsEnd(_ base: UnsafeRawPointer, from start: Int, to end: Int) throws(ParseInterruption) -> Int {
         var offset = try blanksEnd(base, from: start, to: end)
         if base[octet: offset] == Octet.carriageReturn { return offset }
         guard base[octet: offset] == Octet.semicolon else { throw .failed(.malformedSize) }
@@ -109,7 +109,7 @@ package struct ChunkSizeLine: Equatable, Sendable {
     }
 
     /// Returns the offset after any spaces and tabs; always less than `end`.
-    private static func blanksEnd(_ base: UnsafeRawPointer, from start: Int, to end: Int) throws(Stop) -> Int {
+    private static func blanksEnd(_ base: UnsafeRawPointer, from start: Int, to end: Int) throws(ParseInterruption) -> Int {
         var offset = start
         while offset < end, ByteClass.isBlank(base[octet: offset]) { offset += 1 }
         guard offset < end else { throw .incomplete }
@@ -117,7 +117,7 @@ package struct ChunkSizeLine: Equatable, Sendable {
     }
 
     /// Returns the offset after a non-empty token; always less than `end`.
-    private static func tokenEnd(_ base: UnsafeRawPointer, from start: Int, to end: Int) throws(Stop) -> Int {
+    private static func tokenEnd(_ base: UnsafeRawPointer, from start: Int, to end: Int) throws(ParseInterruption) -> Int {
         var offset = start
         while offset < end, ByteClass.isToken(base[octet: offset]) { offset += 1 }
         guard offset < end else { throw .incomplete }
@@ -126,7 +126,7 @@ package struct ChunkSizeLine: Equatable, Sendable {
     }
 
     /// Returns the offset after a quoted string; always less than `end`.
-    private static func quotedEnd(_ base: UnsafeRawPointer, from start: Int, to end: Int) throws(Stop) -> Int {
+    private static func quotedEnd(_ base: UnsafeRawPointer, from start: Int, to end: Int) throws(ParseInterruption) -> Int {
         var offset = start
         while offset < end, base[octet: offset] != Octet.quote {
             let byte = base[octet: offset]

@@ -32,7 +32,7 @@ package enum ChunkedError: Error, Equatable, Sendable {
     case sizeLineTooLong
     /// A chunk's data is not followed by CRLF.
     case missingLineEnd
-    case malformedTrailer(HeadError)
+    case malformedTrailer(HeadParseError)
     /// The trailer section exceeds its size or count limit.
     case trailersTooLarge
 
@@ -90,7 +90,7 @@ package struct ChunkedDecoder: Sendable {
     }
 
     private var state = State.size
-    private let sender: Sender
+    private let sender: MessageOrigin
     /// The trailer policy.
     ///
     /// Its limits count down as trailers arrive.
@@ -99,7 +99,7 @@ package struct ChunkedDecoder: Sendable {
     package private(set) var isLoose = false
 
     /// A decoder at the start of a body.
-    package init(from sender: Sender = .client) {
+    package init(from sender: MessageOrigin = .client) {
         self.sender = sender
     }
 
@@ -113,7 +113,7 @@ package struct ChunkedDecoder: Sendable {
     ///
     /// The caller consumes the event's byte count and calls again with the rest. `hopNames` lists hop-by-hop trailers
     /// to drop, such as those named in the Connection header (RFC 9110, section 7.6.1).
-    package mutating func next(_ bytes: UnsafeRawBufferPointer, hopNames: FieldNames = FieldNames()) -> ChunkedEvent {
+    package mutating func next(_ bytes: UnsafeRawBufferPointer, hopNames: HeaderNameSet = HeaderNameSet()) -> ChunkedEvent {
         if case .ended = state { return .end(0) }
         guard let base = bytes.baseAddress, bytes.count > 0 else { return .needMore }
         switch state {
@@ -154,11 +154,11 @@ package struct ChunkedDecoder: Sendable {
     private mutating func trailerLine(
         _ base: UnsafeRawPointer,
         _ count: Int,
-        _ hopNames: FieldNames
+        _ hopNames: HeaderNameSet
     ) -> ChunkedEvent {
         let end = min(count, trailers.limits.headerSize)
         var scanner = HeadScanner(base, to: end)
-        do throws(HeadStop) {
+        do throws(HeadParseInterruption) {
             if try scanner.sectionEnd() {
                 state = .ended
                 return .end(scanner.position)
@@ -195,17 +195,17 @@ package struct ChunkedDecoder: Sendable {
     }
 
     /// Whether a trailer with this name may be forwarded.
-    private func mayPass(_ name: UnsafeRawBufferPointer, _ hopNames: FieldNames) -> Bool {
+    private func mayPass(_ name: UnsafeRawBufferPointer, _ hopNames: HeaderNameSet) -> Bool {
         if hopNames.contains(name) { return false }
-        return trailers.areApart ? !TrailerField.belongsToConnection(name) : TrailerField.mayBeForwarded(name)
+        return trailers.areApart ? !TrailerFilter.belongsToConnection(name) : TrailerFilter.mayBeForwarded(name)
     }
 
     /// Parses a backend's malformed trailer line; nil if it is incomplete.
     private mutating func looseTrailerLine(
         _ bytes: UnsafeRawBufferPointer,
-        _ hopNames: FieldNames
+        _ hopNames: HeaderNameSet
     ) -> ChunkedEvent? {
-        var lines = LooseLines(bytes)
+        var lines = LenientLineReader(bytes)
         guard let line = lines.next() else { return nil }
         if line.isEmpty {
             state = .ended
@@ -213,7 +213,7 @@ package struct ChunkedDecoder: Sendable {
         }
         guard trailers.limits.headerFields > 0 else { return .failed(.trailersTooLarge) }
         take(lines.position)
-        guard let field = LooseField(line), mayPass(field.name, hopNames) else {
+        guard let field = LenientHeader(line), mayPass(field.name, hopNames) else {
             isLoose = true
             return .drop(lines.position)
         }

@@ -1,7 +1,7 @@
 /// Connection-oriented authentication: NTLM and, on many servers, Negotiate (RFC 4559).
 ///
 /// The server attributes all later requests on the connection to the authenticated user.
-enum ConnectionLogin {
+enum ConnectionAuthScheme {
     /// Whether credentials or a challenge use the NTLM or Negotiate scheme.
     static func isMeant(by value: UnsafeRawBufferPointer) -> Bool {
         let scheme = value.drop(while: ByteClass.isBlank).prefix(while: ByteClass.isToken)
@@ -16,7 +16,7 @@ extension HeadParser {
         let challenges = list(of: response.status == 407 ? "proxy-authenticate" : "www-authenticate", in: bytes)
         return challenges.withUnsafeBytes { challenges in
             challenges.split(separator: Octet.comma).contains {
-                ConnectionLogin.isMeant(by: UnsafeRawBufferPointer(rebasing: $0))
+                ConnectionAuthScheme.isMeant(by: UnsafeRawBufferPointer(rebasing: $0))
             }
         }
     }

@@ -1,5 +1,5 @@
 /// Framing and keep-alive information collected while parsing headers.
-struct FieldFacts {
+struct HeaderSummary {
     /// The maximum number of header names in Connection.
     ///
     /// Each one is compared with every header.
@@ -33,7 +33,7 @@ struct FieldFacts {
 
     /// Parses Content-Length: `1*DIGIT`, or a list of identical numbers (RFC 9112, section 6.3).
     @inline(__always)
-    mutating func noteContentLength(_ base: UnsafeRawPointer, _ value: ByteRange) throws(HeadStop) {
+    mutating func noteContentLength(_ base: UnsafeRawPointer, _ value: ByteRange) throws(HeadParseInterruption) {
         var offset = value.offset
         let end = value.end
         while true {
@@ -62,7 +62,7 @@ struct FieldFacts {
     ///
     /// Empty list members and parameters are rejected.
     @inline(__always)
-    mutating func noteTransferEncoding(_ base: UnsafeRawPointer, _ value: ByteRange) throws(HeadStop) {
+    mutating func noteTransferEncoding(_ base: UnsafeRawPointer, _ value: ByteRange) throws(HeadParseInterruption) {
         var offset = value.offset
         let end = value.end
         while true {
@@ -84,7 +84,7 @@ struct FieldFacts {
         _ base: UnsafeRawPointer,
         _ value: ByteRange,
         options: UnsafeMutablePointer<ByteRange>
-    ) throws(HeadStop) {
+    ) throws(HeadParseInterruption) {
         var offset = value.offset
         let end = value.end
         while offset < end {

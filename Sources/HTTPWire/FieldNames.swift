@@ -1,20 +1,20 @@
 /// A set of header names that ignores case and treats `_` and `.` as `-`, as many applications do.
-package struct FieldNames: Sendable {
+package struct HeaderNameSet: Sendable {
     /// The normalized names: lowercase, with `_` and `.` replaced by `-`.
     private let names: [[UInt8]]
-    private let lengths: NameLengths
+    private let lengths: NameLengthFilter
 
     /// Creates a set, normalizing the names.
     package init(_ names: some Sequence<some Sequence<UInt8>>) {
         self.names = names.map { $0.map(Self.folded) }
-        self.lengths = NameLengths(self.names)
+        self.lengths = NameLengthFilter(self.names)
     }
 
     package init(_ names: some Sequence<String>) { self.init(names.map(\.utf8)) }
 
     package init() {
         self.names = []
-        self.lengths = NameLengths()
+        self.lengths = NameLengthFilter()
     }
 
     package var isEmpty: Bool { self.names.isEmpty }
@@ -39,7 +39,7 @@ package struct FieldNames: Sendable {
 }
 
 /// A bitmap of name lengths that rules out most non-members without comparing bytes.
-struct NameLengths: Sendable {
+struct NameLengthFilter: Sendable {
     /// One bit per length.
     ///
     /// The highest bit covers all longer names.

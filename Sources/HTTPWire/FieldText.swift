@@ -1,7 +1,7 @@
 /// Validates headers that did not arrive as HTTP/1 lines, such as those of HTTP/2 (RFC 9113 sections 8.2.1 and 8.3.1).
 ///
 /// A valid header keeps its meaning when serialized as a line and cannot inject another line.
-package enum FieldText {
+package enum HeaderSyntax {
     /// Whether a header name is a lowercase token.
     package static func isName(_ name: UnsafeRawBufferPointer) -> Bool {
         !name.isEmpty && name.allSatisfy { ByteClass.isToken($0) && $0 &- 0x41 >= 26 }

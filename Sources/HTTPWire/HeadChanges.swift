@@ -1,14 +1,14 @@
 /// A route's header edits, precompiled so that the head is still written in one pass.
 ///
 /// Must not include framing or hop-by-hop headers, which are written elsewhere.
-package final class HeadChanges: Sendable {
+package final class HeaderEdits: Sendable {
     /// The lowercase names of headers to remove.
     private let dropped: [[UInt8]]
-    private let lengths: NameLengths
+    private let lengths: NameLengthFilter
     /// Whether to remove all headers except framing headers.
     private let dropsAll: Bool
     /// The removed names that have a ``KnownField``.
-    let droppedKnown: KnownFieldSet
+    let droppedKnown: KnownHeaderSet
     /// Whether the edits touch Strict-Transport-Security, in which case only the route controls it.
     package let concernStrictTransport: Bool
     /// Whether the edits touch Date.
@@ -26,16 +26,16 @@ package final class HeadChanges: Sendable {
     }
 
     /// Creates edits whose appended lines follow those of `first`.
-    private init(dropped: [String], lines: [(name: String, value: [UInt8])], behind first: HeadChanges?) {
+    private init(dropped: [String], lines: [(name: String, value: [UInt8])], behind first: HeaderEdits?) {
         self.dropped = dropped.map { Array($0.lowercased().utf8) }
-        var known = KnownFieldSet()
+        var known = KnownHeaderSet()
         for name in self.dropped where !name.isEmpty {
             let field = name.withUnsafeBytes { bytes in
-                bytes.baseAddress.map { KnownField.named($0, at: 0, length: bytes.count, end: bytes.count) } ?? .other
+                bytes.baseAddress.map { KnownHeader.named($0, at: 0, length: bytes.count, end: bytes.count) } ?? .other
             }
             if field != .other { known.insert(field) }
         }
-        self.lengths = NameLengths(self.dropped)
+        self.lengths = NameLengthFilter(self.dropped)
         self.dropsAll = self.dropped.contains([UInt8(ascii: "*")])
         // Cookie is rewritten separately when the proxy uses a cookie of its own.
         if self.dropsAll { known.insert(.cookie) }
@@ -48,7 +48,7 @@ package final class HeadChanges: Sendable {
     }
 
     /// Copies `changes`, replacing its appended lines.
-    package init(_ changes: HeadChanges, lines: [UInt8]) {
+    package init(_ changes: HeaderEdits, lines: [UInt8]) {
         self.dropped = changes.dropped
         self.lengths = changes.lengths
         self.dropsAll = changes.dropsAll
@@ -59,9 +59,9 @@ package final class HeadChanges: Sendable {
     }
 
     /// Concatenates two sets of edits.
-    fileprivate init(_ first: HeadChanges, _ second: HeadChanges) {
+    fileprivate init(_ first: HeaderEdits, _ second: HeaderEdits) {
         self.dropped = first.dropped + second.dropped
-        self.lengths = NameLengths(self.dropped)
+        self.lengths = NameLengthFilter(self.dropped)
         self.dropsAll = first.dropsAll || second.dropsAll
         self.droppedKnown = first.droppedKnown.union(second.droppedKnown)
         self.concernStrictTransport = first.concernStrictTransport || second.concernStrictTransport
@@ -76,7 +76,7 @@ package final class HeadChanges: Sendable {
     ///   - dropped: More header names to remove, case-insensitive.
     ///   - lines: Headers to append. Names and values must not contain CR or LF.
     package convenience init(
-        _ changes: HeadChanges?,
+        _ changes: HeaderEdits?,
         dropping dropped: [String],
         adding lines: [(name: String, value: [UInt8])]
     ) {
@@ -158,7 +158,7 @@ package struct PathRewrite: Sendable {
 /// The changes that a route makes to a request before forwarding it.
 package final class RequestChanges: Sendable {
     /// The header edits, if any.
-    let fields: HeadChanges?
+    let fields: HeaderEdits?
     /// The new Host value; empty keeps the client's.
     let host: [UInt8]
     /// The path rewrite, if any.
@@ -174,7 +174,7 @@ package final class RequestChanges: Sendable {
     ///
     /// `host` must be a valid Host value.
     package init(
-        fields: HeadChanges?,
+        fields: HeaderEdits?,
         host: String?,
         path: PathRewrite?,
         prefix: String = "",
@@ -188,8 +188,8 @@ package final class RequestChanges: Sendable {
     }
 
     /// Appends header edits to existing changes.
-    package init(_ changes: RequestChanges?, followedBy fields: HeadChanges) {
-        self.fields = changes?.fields.map { HeadChanges($0, fields) } ?? fields
+    package init(_ changes: RequestChanges?, followedBy fields: HeaderEdits) {
+        self.fields = changes?.fields.map { HeaderEdits($0, fields) } ?? fields
         self.host = changes?.host ?? []
         self.path = changes?.path
         self.prefix = changes?.prefix ?? []

@@ -1,7 +1,7 @@
 /// The reason a message head was rejected.
 ///
 /// `reason` describes each case.
-package enum HeadError: Error, Equatable, Sendable, CaseIterable {
+package enum HeadParseError: Error, Equatable, Sendable, CaseIterable {
     case emptyLinesBeforeRequest
     case malformedMethod
     case malformedRequestLine
@@ -80,17 +80,17 @@ package enum HeadError: Error, Equatable, Sendable, CaseIterable {
 }
 
 /// The result of parsing a head.
-package enum HeadOutcome: Equatable, Sendable {
+package enum HeadParseResult: Equatable, Sendable {
     /// The input is valid so far, but more bytes are needed.
     case incomplete
     /// A complete head of `length` bytes, including leading empty lines and the final one.
     case complete(length: Int)
     /// The head is invalid, and further bytes on the connection cannot be trusted.
-    case failed(HeadError)
+    case failed(HeadParseError)
 }
 
 /// Thrown when the scanner cannot reach the end of a head.
-enum HeadStop: Error {
+enum HeadParseInterruption: Error {
     case incomplete
-    case failed(HeadError)
+    case failed(HeadParseError)
 }

@@ -8,8 +8,8 @@ extension HeadParser {
         _ caller: inout HeadScanner,
         limit: Int,
         isRequest: Bool,
-        facts: inout FieldFacts
-    ) throws(HeadStop) -> Int {
+        facts: inout HeaderSummary
+    ) throws(HeadParseInterruption) -> Int {
         // A local copy stays in registers; the caller's would be written to memory at each step.
         var scanner = caller
         defer { caller = scanner }
@@ -36,7 +36,7 @@ extension HeadParser {
                 if ASCII.equals(value, "100-continue") { facts.expectsContinue = true }
             case .authorization where isRequest:
                 let value = UnsafeRawBufferPointer(start: base + field.value.offset, count: field.value.count)
-                if ConnectionLogin.isMeant(by: value) { facts.logsInConnection = true }
+                if ConnectionAuthScheme.isMeant(by: value) { facts.logsInConnection = true }
             default: break
             }
             fields[count] = field
@@ -47,7 +47,7 @@ extension HeadParser {
 
     /// Converts a scanner interruption to a parse result.
     @inline(__always)
-    func outcome(of stop: HeadStop, available: Int, limits: HeadLimits) -> HeadOutcome {
+    func outcome(of stop: HeadParseInterruption, available: Int, limits: HeadLimits) -> HeadParseResult {
         switch stop {
         case .failed(let error): .failed(error)
         // Scanning stops at the size limit, so a head that is still incomplete there is too large.

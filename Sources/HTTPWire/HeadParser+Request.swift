@@ -4,13 +4,13 @@ extension HeadParser {
     ///
     /// After `.incomplete`, call again with more bytes appended; see `HeadProgress`. `request` and the headers are
     /// valid only after `.complete`.
-    package func parseRequest(_ bytes: UnsafeRawBufferPointer, limits: HeadLimits) -> HeadOutcome {
+    package func parseRequest(_ bytes: UnsafeRawBufferPointer, limits: HeadLimits) -> HeadParseResult {
         guard let base = bytes.baseAddress else { return .incomplete }
         reserve(limits.headerFields)
         var scanner = HeadScanner(base, to: min(bytes.count, limits.headerSize))
-        do throws(HeadStop) {
+        do throws(HeadParseInterruption) {
             var head = RequestHead()
-            var facts = FieldFacts()
+            var facts = HeaderSummary()
             try scanner.emptyLines()
             let firstLine = scanner.position
             try scanner.requestLine(&head)
@@ -39,7 +39,7 @@ extension HeadParser {
 
     /// Derives the host, framing and keep-alive state from the parsed headers.
     @inline(__always)
-    private func finish(_ head: inout RequestHead, _ facts: FieldFacts, _ base: UnsafeRawPointer) throws(HeadStop) {
+    private func finish(_ head: inout RequestHead, _ facts: HeaderSummary, _ base: UnsafeRawPointer) throws(HeadParseInterruption) {
         let isHTTP11 = head.minorVersion != 0
         try finishHost(&head, facts, base)
         if facts.transferCodings > 0 {
@@ -59,7 +59,7 @@ extension HeadParser {
     ///
     /// An absolute-form authority overrides it (RFC 9112, section 3.2.2).
     @inline(__always)
-    private func finishHost(_ head: inout RequestHead, _ facts: FieldFacts, _ base: UnsafeRawPointer) throws(HeadStop) {
+    private func finishHost(_ head: inout RequestHead, _ facts: HeaderSummary, _ base: UnsafeRawPointer) throws(HeadParseInterruption) {
         guard facts.hostIndex >= 0 else {
             if head.minorVersion != 0 { throw .failed(.missingHost) }
             return
@@ -76,7 +76,7 @@ extension HeadParser {
 
     /// Accepts only `chunked` as a request's transfer coding (RFC 9112, sections 6.1 and 6.3).
     @inline(never)
-    private func checkTransferEncoding(_ facts: FieldFacts, isHTTP11: Bool) throws(HeadStop) {
+    private func checkTransferEncoding(_ facts: HeaderSummary, isHTTP11: Bool) throws(HeadParseInterruption) {
         guard isHTTP11 else { throw .failed(.transferEncodingInHTTP10) }
         guard !facts.hasContentLength else { throw .failed(.contentLengthWithTransferEncoding) }
         guard facts.endsChunked, facts.chunkedCodings == 1 else { throw .failed(.malformedTransferEncoding) }

@@ -10,13 +10,13 @@ extension HeadParser {
         _ bytes: UnsafeRawBufferPointer,
         limits: HeadLimits,
         requestMethod: Method
-    ) -> HeadOutcome {
+    ) -> HeadParseResult {
         guard let base = bytes.baseAddress else { return .incomplete }
         reserve(limits.headerFields)
         var scanner = HeadScanner(base, to: min(bytes.count, limits.headerSize))
-        do throws(HeadStop) {
+        do throws(HeadParseInterruption) {
             var head = ResponseHead()
-            var facts = FieldFacts()
+            var facts = HeaderSummary()
             try statusLine(&scanner, &head)
             let firstField = scanner.position
             let count = try scanFields(&scanner, limit: limits.headerFields, isRequest: false, facts: &facts)
@@ -37,7 +37,7 @@ extension HeadParser {
     ///
     /// The space before an empty reason is optional.
     @inline(__always)
-    private func statusLine(_ scanner: inout HeadScanner, _ head: inout ResponseHead) throws(HeadStop) {
+    private func statusLine(_ scanner: inout HeadScanner, _ head: inout ResponseHead) throws(HeadParseInterruption) {
         head.minorVersion = try scanner.version(orElse: .malformedStatusLine)
         let base = scanner.base
         for index in 0..<4 {
@@ -62,7 +62,7 @@ extension HeadParser {
 
     /// Derives the framing and keep-alive state from the parsed headers (RFC 9112, section 6.3).
     @inline(__always)
-    private func finish(_ head: inout ResponseHead, _ facts: FieldFacts, _ method: Method) throws(HeadStop) {
+    private func finish(_ head: inout ResponseHead, _ facts: HeaderSummary, _ method: Method) throws(HeadParseInterruption) {
         let isHTTP11 = head.minorVersion != 0
         if facts.transferCodings > 0 { try checkTransferEncoding(facts, isHTTP11: isHTTP11) }
         if method == .head || head.status < 200 || head.status == 204 || head.status == 304 {
@@ -84,7 +84,7 @@ extension HeadParser {
     ///
     /// Other codings would require TE, which is never sent to backends.
     @inline(never)
-    private func checkTransferEncoding(_ facts: FieldFacts, isHTTP11: Bool) throws(HeadStop) {
+    private func checkTransferEncoding(_ facts: HeaderSummary, isHTTP11: Bool) throws(HeadParseInterruption) {
         guard isHTTP11 else { throw .failed(.transferEncodingInHTTP10) }
         guard !facts.hasContentLength else { throw .failed(.contentLengthWithTransferEncoding) }
         guard facts.endsChunked, facts.chunkedCodings == 1, facts.transferCodings == 1 else {

@@ -4,8 +4,8 @@
 extension HeadParser {
     /// The hop-by-hop headers, plus Transfer-Encoding, which is regenerated.
     @inline(__always)
-    static var hopByHop: KnownFieldSet {
-        KnownFieldSet(.connection, .keepAlive, .proxyConnection, .te, .upgrade, .transferEncoding)
+    static var hopByHop: KnownHeaderSet {
+        KnownHeaderSet(.connection, .keepAlive, .proxyConnection, .te, .upgrade, .transferEncoding)
     }
 
     /// Copies the last parsed head from `start` up to its empty line, omitting `dropped` headers and applying
@@ -17,8 +17,8 @@ extension HeadParser {
         _ writer: inout ByteWriter,
         _ base: UnsafeRawPointer,
         from start: Int,
-        dropping dropped: KnownFieldSet,
-        changes: HeadChanges? = nil
+        dropping dropped: KnownHeaderSet,
+        changes: HeaderEdits? = nil
     ) {
         let fields = results.pointee.fields
         let isUnusual = results.pointee.facts.connectionOptions > 0 || changes != nil
@@ -37,14 +37,14 @@ extension HeadParser {
 
     /// Whether a header is listed in Connection or removed by the route.
     @inline(never)
-    private func isLeftOut(_ index: Int, _ base: UnsafeRawPointer, _ changes: HeadChanges?) -> Bool {
+    private func isLeftOut(_ index: Int, _ base: UnsafeRawPointer, _ changes: HeaderEdits?) -> Bool {
         if isNamedByConnection(index, base) { return true }
         return changes?.drops(results.pointee.fields[index], of: base) ?? false
     }
 
     /// The header names listed in the last parsed head's Connection headers.
-    package func connectionNames(in bytes: UnsafeRawBufferPointer) -> FieldNames {
-        FieldNames((0..<results.pointee.facts.connectionOptions).map { connectionOptions[$0].slice(of: bytes) })
+    package func connectionNames(in bytes: UnsafeRawBufferPointer) -> HeaderNameSet {
+        HeaderNameSet((0..<results.pointee.facts.connectionOptions).map { connectionOptions[$0].slice(of: bytes) })
     }
 
     /// Whether Connection marks a header as hop-by-hop.
@@ -56,7 +56,7 @@ extension HeadParser {
         let field = results.pointee.fields[index]
         switch field.known {
         case .host, .contentLength, .transferEncoding, .expect, .cdnLoop: return false
-        case let known where KnownFieldSet.ofClients.contains(known): return false
+        case let known where KnownHeaderSet.ofClients.contains(known): return false
         default: break
         }
         let name = UnsafeRawBufferPointer(start: base + field.name.offset, count: field.name.count)

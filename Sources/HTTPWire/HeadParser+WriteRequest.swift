@@ -18,7 +18,7 @@ package struct RequestRewrite {
     /// The Via value to append, such as `1.1 apus`; may be empty.
     package var via: UnsafeRawBufferPointer
     /// The CDN-Loop token to append, if any.
-    package var loopMark: LoopMark?
+    package var loopMark: CDNLoopToken?
     /// The new `traceparent` value; empty keeps the request's.
     package var traceParent = UnsafeRawBufferPointer(start: nil, count: 0)
     /// Whether the request's `tracestate` is removed with its `traceparent`, since it does not belong to the new trace.
@@ -60,8 +60,8 @@ extension RequestRewrite {
     }
 
     /// The headers to remove when `traceparent` is replaced.
-    fileprivate var replacedTrace: KnownFieldSet {
-        self.dropsTraceState ? KnownFieldSet(.traceParent, .traceState) : KnownFieldSet(.traceParent)
+    fileprivate var replacedTrace: KnownHeaderSet {
+        self.dropsTraceState ? KnownHeaderSet(.traceParent, .traceState) : KnownHeaderSet(.traceParent)
     }
 
     fileprivate func writeTrace(to writer: inout ByteWriter) {
@@ -143,7 +143,7 @@ extension HeadParser {
         }
         let without = changes?.fields?.droppedKnown
         if changes != nil || isPeerTrusted {
-            writeForwarded(&writer, base, head, rewrite, without: without ?? KnownFieldSet())
+            writeForwarded(&writer, base, head, rewrite, without: without ?? KnownHeaderSet())
         } else {
             writeForwarded(&writer, base, head, rewrite)
         }
@@ -220,7 +220,7 @@ extension HeadParser {
         _ base: UnsafeRawPointer,
         _ head: RequestHead,
         _ rewrite: RequestRewrite,
-        without dropped: KnownFieldSet
+        without dropped: KnownHeaderSet
     ) {
         if !dropped.contains(.xForwardedFor) {
             writer.write("X-Forwarded-For: ")
@@ -234,7 +234,7 @@ extension HeadParser {
             writer.write("\r\n")
         }
         if !rewrite.client.trust.isEmpty, !dropped.contains(.forwarded) { writeHop(&writer, base, rewrite) }
-        func isMissing(_ field: KnownField) -> Bool {
+        func isMissing(_ field: KnownHeader) -> Bool {
             !dropped.contains(field) && !(rewrite.client.believes(field) && has(field))
         }
         if isMissing(.xForwardedProto) {

@@ -13,7 +13,7 @@ package enum DownstreamFraming: Sendable {
 }
 
 /// The Connection header to send to the client.
-package enum DownstreamConnection: Sendable {
+package enum DownstreamConnectionHeader: Sendable {
     case none
     /// `Connection: close`
     case close
@@ -24,7 +24,7 @@ package enum DownstreamConnection: Sendable {
 extension HeadParser {
     /// An upper bound, in bytes, of what `writeResponse` writes for the last response.
     package func responseRewriteBound(
-        changes: HeadChanges? = nil,
+        changes: HeaderEdits? = nil,
         strictTransport: UnsafeRawBufferPointer? = nil
     ) -> Int {
         // 128 covers the headers that may be added, which total 115 bytes including the length value.
@@ -42,8 +42,8 @@ extension HeadParser {
     package func writeResponse(
         _ bytes: UnsafeRawBufferPointer,
         framing: DownstreamFraming,
-        connection: DownstreamConnection,
-        changes: HeadChanges? = nil,
+        connection: DownstreamConnectionHeader,
+        changes: HeaderEdits? = nil,
         strictTransport: UnsafeRawBufferPointer? = nil,
         into target: UnsafeMutableRawBufferPointer
     ) -> Int {

@@ -13,7 +13,7 @@ package final class HeadParser {
         var headLength = 0
         var fields: UnsafeMutablePointer<HeaderField>
         var fieldCapacity = 0
-        var facts = FieldFacts()
+        var facts = HeaderSummary()
         /// The offsets of the start line (after any leading empty lines) and of the first header line.
         var firstLine = 0
         var firstField = 0
@@ -26,7 +26,7 @@ package final class HeadParser {
     package init() {
         results = .allocate(capacity: 1)
         results.initialize(to: Results(fields: .allocate(capacity: 0)))
-        connectionOptions = .allocate(capacity: FieldFacts.connectionOptionsMax)
+        connectionOptions = .allocate(capacity: HeaderSummary.connectionOptionsMax)
     }
 
     deinit {

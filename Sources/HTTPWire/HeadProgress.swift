@@ -2,7 +2,7 @@
 ///
 /// The first call always triggers a parse, to catch early errors. After that, only an empty line, a bare LF or the size
 /// limit does.
-package struct HeadProgress: Sendable {
+package struct HeadScanProgress: Sendable {
     private var looked = 0
 
     package init() {}

@@ -4,13 +4,13 @@ extension HeadScanner {
     ///
     /// A server should ignore one (RFC 9112, section 2.2), and some clients send another after a body.
     @inline(__always)
-    mutating func emptyLines() throws(HeadStop) {
+    mutating func emptyLines() throws(HeadParseInterruption) {
         guard position < end else { throw .incomplete }
         if base[octet: position] == Octet.carriageReturn { try skipEmptyLines() }
     }
 
     @inline(never)
-    private mutating func skipEmptyLines() throws(HeadStop) {
+    private mutating func skipEmptyLines() throws(HeadParseInterruption) {
         for _ in 0..<2 where base[octet: position] == Octet.carriageReturn {
             try lineEnd(orElse: .bareCarriageReturn)
             guard position < end else { throw .incomplete }
@@ -20,7 +20,7 @@ extension HeadScanner {
 
     /// Parses the request line.
     @inline(__always)
-    mutating func requestLine(_ head: inout RequestHead) throws(HeadStop) {
+    mutating func requestLine(_ head: inout RequestHead) throws(HeadParseInterruption) {
         try method(&head)
         try target(&head)
         head.minorVersion = try version(orElse: .malformedVersion)
@@ -31,7 +31,7 @@ extension HeadScanner {
 
     /// Parses the method and the following space.
     @inline(__always)
-    private mutating func method(_ head: inout RequestHead) throws(HeadStop) {
+    private mutating func method(_ head: inout RequestHead) throws(HeadParseInterruption) {
         let start = position
         while position < end, ByteClass.isToken(base[octet: position]) { position &+= 1 }
         guard position < end else { throw .incomplete }
@@ -45,7 +45,7 @@ extension HeadScanner {
 
     /// Parses the target and the following space.
     @inline(__always)
-    private mutating func target(_ head: inout RequestHead) throws(HeadStop) {
+    private mutating func target(_ head: inout RequestHead) throws(HeadParseInterruption) {
         let start = position
         while position < end, ByteClass.isPath(base[octet: position]) { position &+= 1 }
         var pathEnd = position
@@ -66,7 +66,7 @@ extension HeadScanner {
     ///
     /// The bytes must be valid UTF-8, because some parsers decode invalid sequences to a slash or a dot.
     @inline(never)
-    private mutating func unusualTarget(from start: Int) throws(HeadStop) -> Int {
+    private mutating func unusualTarget(from start: Int) throws(HeadParseInterruption) -> Int {
         position = start
         while position < end, ByteClass.isTarget(base[octet: position]) || base[octet: position] >= 0x80 {
             position &+= 1
@@ -75,16 +75,16 @@ extension HeadScanner {
         let stop = base[octet: position]
         if stop == Octet.lineFeed { throw .failed(.bareLineFeed) }
         let target = UnsafeRawBufferPointer(start: base + start, count: position &- start)
-        guard stop == Octet.space, FieldText.isTarget(target) else {
+        guard stop == Octet.space, HeaderSyntax.isTarget(target) else {
             let isBlank = stop == Octet.space || stop == Octet.carriageReturn
-            throw .failed(isBlank && FieldText.isUTF8(target) ? .malformedRequestLine : .malformedTarget)
+            throw .failed(isBlank && HeaderSyntax.isUTF8(target) ? .malformedRequestLine : .malformedTarget)
         }
         return start &+ (target.firstIndex(of: Octet.question) ?? target.count)
     }
 
     /// Parses a target in absolute form, or the asterisk form of OPTIONS.
     @inline(never)
-    private func unusualForm(_ head: inout RequestHead) throws(HeadStop) {
+    private func unusualForm(_ head: inout RequestHead) throws(HeadParseInterruption) {
         // CONNECT uses the authority form. It is rejected at the end of the line regardless of its target.
         if head.method == .connect { return }
         let start = head.target.offset

@@ -18,7 +18,7 @@ struct HeadScanner {
     ///
     /// The current byte must be a control character.
     @inline(__always)
-    mutating func lineEnd(orElse error: HeadError) throws(HeadStop) {
+    mutating func lineEnd(orElse error: HeadParseError) throws(HeadParseInterruption) {
         guard base[octet: position] == Octet.carriageReturn else {
             throw .failed(base[octet: position] == Octet.lineFeed ? .bareLineFeed : error)
         }
@@ -29,7 +29,7 @@ struct HeadScanner {
 
     /// Skips visible characters, spaces and tabs up to the next control character.
     @inline(__always)
-    mutating func text() throws(HeadStop) {
+    mutating func text() throws(HeadParseInterruption) {
         position = base.firstControl(from: position, to: end)
         while position < end, base[octet: position] == Octet.tab {
             position = base.firstControl(from: position &+ 1, to: end)
@@ -41,7 +41,7 @@ struct HeadScanner {
     ///
     /// Returns false if it is not next.
     @inline(__always)
-    mutating func sectionEnd() throws(HeadStop) -> Bool {
+    mutating func sectionEnd() throws(HeadParseInterruption) -> Bool {
         guard position < end else { throw .incomplete }
         guard base[octet: position] == Octet.carriageReturn else { return false }
         try lineEnd(orElse: .bareCarriageReturn)
@@ -52,7 +52,7 @@ struct HeadScanner {
     ///
     /// The caller fills in `known`.
     @inline(__always)
-    mutating func fieldLine() throws(HeadStop) -> HeaderField {
+    mutating func fieldLine() throws(HeadParseInterruption) -> HeaderField {
         let start = position
         position = base.tokenEnd(from: start, to: end)
         guard position < end else { throw .incomplete }
@@ -75,7 +75,7 @@ struct HeadScanner {
 
     /// Classifies the error in a header name that ends at the current position.
     @inline(never)
-    private func nameError(_ start: Int) -> HeadError {
+    private func nameError(_ start: Int) -> HeadParseError {
         let byte = base[octet: position]
         if byte == Octet.lineFeed { return .bareLineFeed }
         if ByteClass.isBlank(byte) { return position == start ? .foldedLine : .spaceBeforeColon }
@@ -84,7 +84,7 @@ struct HeadScanner {
 
     /// Parses `HTTP/1.x` and returns the minor version, 0 or 1.
     @inline(__always)
-    mutating func version(orElse error: HeadError) throws(HeadStop) -> UInt8 {
+    mutating func version(orElse error: HeadParseError) throws(HeadParseInterruption) -> UInt8 {
         guard position &+ 8 <= end else { throw partialVersion(orElse: error) }
         let word = base.word(at: position)
         let minor = base[octet: position &+ 7]
@@ -97,7 +97,7 @@ struct HeadScanner {
 
     /// Distinguishes an unsupported major version from a malformed one.
     @inline(never)
-    private func versionError(_ word: UInt64, _ minor: UInt8, orElse error: HeadError) -> HeadError {
+    private func versionError(_ word: UInt64, _ minor: UInt8, orElse error: HeadParseError) -> HeadParseError {
         let isVersion = word & 0x00FF_00FF_FFFF_FFFF == asciiWord("HTTP/\0.\0")
         let major = UInt8(truncatingIfNeeded: word &>> 40)
         return isVersion && ByteClass.isDigit(major) && ByteClass.isDigit(minor) ? .versionUnsupported : error
@@ -105,7 +105,7 @@ struct HeadScanner {
 
     /// Handles fewer than eight bytes, which are incomplete if they are a valid version prefix.
     @inline(never)
-    private func partialVersion(orElse error: HeadError) -> HeadStop {
+    private func partialVersion(orElse error: HeadParseError) -> HeadParseInterruption {
         let template: StaticString = "HTTP/1.1"
         for index in 0..<(end - position) {
             let byte = base[octet: position + index]

@@ -1,5 +1,5 @@
 /// The header names that the parser or its callers handle specially.
-package enum KnownField: UInt8, Sendable, BitwiseCopyable, CaseIterable {
+package enum KnownHeader: UInt8, Sendable, BitwiseCopyable, CaseIterable {
     case other
     case host
     case contentLength
@@ -51,7 +51,7 @@ package enum KnownField: UInt8, Sendable, BitwiseCopyable, CaseIterable {
     /// The bytes must form a token, so that setting bit 0x20 maps only letters to letters. Names over eight bytes are
     /// compared by their first and last eight.
     @inline(__always)
-    static func named(_ base: UnsafeRawPointer, at start: Int, length: Int, end: Int) -> KnownField {
+    static func named(_ base: UnsafeRawPointer, at start: Int, length: Int, end: Int) -> KnownHeader {
         let fold: UInt64 = 0x2020_2020_2020_2020
         if length <= 8 {
             let word = base.word(at: start, length: length, end: end)
@@ -74,7 +74,7 @@ package enum KnownField: UInt8, Sendable, BitwiseCopyable, CaseIterable {
 
     /// Classifies an otherwise unknown name of 13 or more bytes that begins with `X-Forwar`.
     @inline(never)
-    private static func forwarding(_ base: UnsafeRawPointer, at start: Int, length: Int) -> KnownField {
+    private static func forwarding(_ base: UnsafeRawPointer, at start: Int, length: Int) -> KnownHeader {
         let word = base.word(at: start &+ 4) | 0x2020_2020_2020_2020
         guard word == asciiWord("rwarded-") || word == asciiWord("rwarded\u{7F}") || word == asciiWord("rwarded.")
         else { return .other }
@@ -85,7 +85,7 @@ package enum KnownField: UInt8, Sendable, BitwiseCopyable, CaseIterable {
 
     /// Matches a name of 23 or 25 bytes, comparing every eight-byte word.
     @inline(never)
-    private static func longest(_ base: UnsafeRawPointer, at start: Int, length: Int) -> KnownField {
+    private static func longest(_ base: UnsafeRawPointer, at start: Int, length: Int) -> KnownHeader {
         let fold: UInt64 = 0x2020_2020_2020_2020
         let first = base.word(at: start) | fold
         let second = base.word(at: start &+ 8) | fold
@@ -102,7 +102,7 @@ package enum KnownField: UInt8, Sendable, BitwiseCopyable, CaseIterable {
 
     /// Matches a name of up to eight bytes, padded with spaces.
     @inline(__always)
-    private static func short(_ word: UInt64, length: Int) -> KnownField {
+    private static func short(_ word: UInt64, length: Int) -> KnownHeader {
         switch length {
         case 2: word == asciiWord("te      ") ? .te : .other
         case 3: word == asciiWord("via     ") ? .via : .other
@@ -119,7 +119,7 @@ package enum KnownField: UInt8, Sendable, BitwiseCopyable, CaseIterable {
 
     /// Matches a name of 9 to 17 bytes by its first eight, last eight and ninth byte.
     @inline(__always)
-    private static func long(_ first: UInt64, _ last: UInt64, ninth: UInt8, length: Int) -> KnownField {
+    private static func long(_ first: UInt64, _ last: UInt64, ninth: UInt8, length: Int) -> KnownHeader {
         switch (length, first) {
         case (9, asciiWord("forwarde")): last == asciiWord("orwarded") ? .forwarded : .other
         case (9, asciiWord("x-real-i")): ninth == 0x70 ? .xRealIP : .other
@@ -155,14 +155,14 @@ package struct HeaderField: Equatable, Sendable, BitwiseCopyable {
     package var value: ByteRange
     /// The whole line, its CRLF included.
     package var line: ByteRange
-    package var known: KnownField
+    package var known: KnownHeader
 }
 
 /// A bit set of known header names.
-struct KnownFieldSet {
+struct KnownHeaderSet {
     private var bits: UInt64 = 0
 
-    init(_ fields: KnownField...) { for field in fields { insert(field) } }
+    init(_ fields: KnownHeader...) { for field in fields { insert(field) } }
 
     /// The headers that describe the client.
     ///
@@ -191,11 +191,11 @@ struct KnownFieldSet {
     }
 
     @inline(__always)
-    mutating func insert(_ field: KnownField) { bits |= 1 &<< UInt64(field.rawValue) }
+    mutating func insert(_ field: KnownHeader) { bits |= 1 &<< UInt64(field.rawValue) }
 
     @inline(__always)
-    mutating func remove(_ field: KnownField) { bits &= ~(1 &<< UInt64(field.rawValue)) }
+    mutating func remove(_ field: KnownHeader) { bits &= ~(1 &<< UInt64(field.rawValue)) }
 
     @inline(__always)
-    func contains(_ field: KnownField) -> Bool { bits &>> UInt64(field.rawValue) & 1 != 0 }
+    func contains(_ field: KnownHeader) -> Bool { bits &>> UInt64(field.rawValue) & 1 != 0 }
 }

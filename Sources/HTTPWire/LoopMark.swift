@@ -1,7 +1,7 @@
 /// The CDN-Loop (RFC 8586) entry added to every forwarded request.
 ///
 /// A request that already carries the token for the same node, listener and pool is in a forwarding loop.
-package struct LoopMark {
+package struct CDNLoopToken {
     /// Node and listener: `apus-0123456789abcdef;listener=web;pool=`.
     private let place: UnsafeRawBufferPointer
     private let pool: UnsafeRawBufferPointer
@@ -46,7 +46,7 @@ extension HeadParser {
     package var hasLoopField: Bool { results.pointee.facts.hasLoopField }
 
     /// Whether the last parsed request already carries the token, which indicates a loop.
-    package func hasTaken(_ mark: LoopMark, in bytes: UnsafeRawBufferPointer) -> Bool {
+    package func hasTaken(_ mark: CDNLoopToken, in bytes: UnsafeRawBufferPointer) -> Bool {
         (0..<fieldCount).contains { index in
             field(index).known == .cdnLoop
                 && field(index).value.slice(of: bytes).split(separator: Octet.comma).contains(where: mark.matches)

@@ -1,7 +1,7 @@
 /// The forms of a request target (RFC 9112, section 3.2).
 ///
 /// The authority form is omitted because CONNECT is rejected.
-package enum TargetForm: Sendable, BitwiseCopyable {
+package enum RequestTargetForm: Sendable, BitwiseCopyable {
     /// `/path?query`
     case origin
     /// `http://authority/path?query`
@@ -25,7 +25,7 @@ package struct RequestHead: Sendable, BitwiseCopyable {
     package var method = Method.other
     package var methodName = ByteRange.empty
     package var target = ByteRange.empty
-    package var form = TargetForm.origin
+    package var form = RequestTargetForm.origin
     /// The path without its query; empty for an absolute form without one, `*` for the asterisk form.
     package var path = ByteRange.empty
     /// The query, without the `?`.

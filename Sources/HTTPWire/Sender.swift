@@ -2,7 +2,7 @@
 ///
 /// Clients are parsed strictly to prevent request smuggling. Backends are trusted, so their messages are parsed
 /// leniently, as in nginx and HAProxy, and repaired before forwarding.
-package enum Sender: Sendable, BitwiseCopyable {
+package enum MessageOrigin: Sendable, BitwiseCopyable {
     case client
     case backend
 }

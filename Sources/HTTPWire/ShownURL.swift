@@ -1,7 +1,7 @@
 /// Redacts secret parameter values from URLs in logs and traces.
 ///
 /// Otherwise anyone with log access could reuse tokens, OAuth codes and URL signatures.
-package enum ShownURL {
+package enum URLRedactor {
     /// The replacement for secret values, following OpenTelemetry's conventions.
     private static let mark: StaticString = "REDACTED"
     /// A `code` is treated as an OAuth code (RFC 6749 section 4.1.2) if it has this length or comes with `state`.
@@ -32,10 +32,10 @@ package enum ShownURL {
         from start: Int,
         _ write: (UnsafeRawBufferPointer) -> Void
     ) {
-        var reader = ParameterReader(text, from: start)
+        var reader = QueryParameterReader(text, from: start)
         var written = 0
         // Search at most once to keep the cost linear.
-        lazy var hasState = ParameterReader.finds(.state, in: text, from: start)
+        lazy var hasState = QueryParameterReader.finds(.state, in: text, from: start)
         while let (name, depth) = reader.nextName() {
             guard name.isSecret || name == .code else { continue }
             let value = reader.value(depth: depth)
@@ -52,18 +52,18 @@ package enum ShownURL {
 /// Reads the parameters of a query, those of queries within its values included.
 ///
 /// `next=%2Fa%3Ftoken%3Dx` has a parameter `token` whose characters are escaped once: it has depth 1.
-private struct ParameterReader {
+private struct QueryParameterReader {
     private let text: UnsafeRawBufferPointer
     var position: Int
     /// The name that is being read; nil within a value.
-    private var name: ParameterName? = ParameterName()
+    private var name: QueryParameterName? = QueryParameterName()
 
     init(_ text: UnsafeRawBufferPointer, from start: Int) {
         self.text = text
         self.position = start
     }
 
-    static func finds(_ wanted: ParameterName, in text: UnsafeRawBufferPointer, from start: Int) -> Bool {
+    static func finds(_ wanted: QueryParameterName, in text: UnsafeRawBufferPointer, from start: Int) -> Bool {
         var reader = Self(text, from: start)
         while let (name, _) = reader.nextName() { if name == wanted { return true } }
         return false
@@ -72,10 +72,10 @@ private struct ParameterReader {
     /// Advances to the next value.
     ///
     /// Returns its name and the encoding depth of its `=`.
-    mutating func nextName() -> (name: ParameterName, depth: Int)? {
+    mutating func nextName() -> (name: QueryParameterName, depth: Int)? {
         while let (byte, depth) = self.next() {
             switch byte {
-            case UInt8(ascii: "&"), UInt8(ascii: "#"), Octet.question, Octet.semicolon: self.name = ParameterName()
+            case UInt8(ascii: "&"), UInt8(ascii: "#"), Octet.question, Octet.semicolon: self.name = QueryParameterName()
             case Octet.equals: if let name = self.name.take() { return (name, depth) }
             default: self.name?.add(byte)
             }
@@ -115,7 +115,7 @@ private struct ParameterReader {
 }
 
 /// A parameter name reduced to its last 25 letters, so `Access-Token`, `access_token` and `accessToken` are equal.
-private struct ParameterName: Equatable {
+private struct QueryParameterName: Equatable {
     /// Five bits for each letter.
     private var letters: UInt128 = 0
     private var count = 0

@@ -1,5 +1,5 @@
 /// The standard HTTP reason phrases.
-package enum StatusPhrase {
+package enum ReasonPhrase {
     /// The reason phrase for a status; empty if unknown, as RFC 9112 section 4 allows.
     package static func of(_ status: Int) -> StaticString {
         switch status {

@@ -1,5 +1,5 @@
 /// Decides which trailers may be forwarded (RFC 9110, section 6.5.1).
-enum TrailerField {
+enum TrailerFilter {
     /// Whether a trailer with this name is forwarded.
     ///
     /// Framing, routing, control, conditional, authentication, content and hop-by-hop headers are dropped, because they
@@ -10,7 +10,7 @@ enum TrailerField {
 
     /// Whether the name is a hop-by-hop header, which no HTTP version allows as a trailer.
     static func belongsToConnection(_ name: UnsafeRawBufferPointer) -> Bool {
-        switch KnownField(name) {
+        switch KnownHeader(name) {
         case .connection, .keepAlive, .proxyConnection, .te, .transferEncoding, .upgrade: true
         default: false
         }
@@ -83,6 +83,6 @@ enum TrailerField {
         let text: StaticString = "x-forwarded-"
         let prefix = UnsafeRawBufferPointer(text)
         guard name.count > prefix.count else { return false }
-        return zip(name, prefix).allSatisfy { FieldNames.folded($0) == $1 }
+        return zip(name, prefix).allSatisfy { HeaderNameSet.folded($0) == $1 }
     }
 }

@@ -22,17 +22,17 @@ package struct CheckerAssignment: Sendable, Equatable {
     ///
     /// Order and duplicates are ignored.
     package init(members: some Sequence<String>) {
-        candidates = Set(members).sorted().map { Candidate(name: $0, seed: Mixing.hash($0)) }
+        candidates = Set(members).sorted().map { Candidate(name: $0, seed: HashMixer.hash($0)) }
     }
 
     /// Returns the names of up to `count` members that check the backend with this key, highest score first.
     ///
     /// Takes O(members) time and O(count) space. `count` must be at least 1.
     package func checkers(of backend: UInt64, count: Int = CheckerAssignment.checkerCount) -> [String] {
-        let key = Mixing.mix(backend)
+        let key = HashMixer.mix(backend)
         var best: [(score: UInt64, index: Int)] = []
         for index in candidates.indices {
-            let score = Mixing.mix(candidates[index].seed ^ key)
+            let score = HashMixer.mix(candidates[index].seed ^ key)
             if best.count == count, let last = best.last, last.score >= score { continue }
             // Among equal scores, the name that sorts first stays ahead.
             let place = best.firstIndex { $0.score < score } ?? best.endIndex

@@ -1,4 +1,4 @@
-extension ClusterVerdict {
+extension ClusterHealthState {
     /// Sets the ordered ``CheckerAssignment`` candidates, which may include this node, and the ``FaultyMemberDetector``
     /// exclusions.
     package mutating func assigned(
@@ -38,7 +38,7 @@ extension ClusterVerdict {
     package mutating func checked(_ history: CheckHistory, now: Duration) -> Change {
         guard isChecking, history.state != .unchecked else { return .none }
         let isUp = history.state == .up
-        let finding = HealthRule.Finding(isUp: isUp, hasSucceeded: history.hasSucceeded)
+        let finding = HealthRule.CheckResult(isUp: isUp, hasSucceeded: history.hasSucceeded)
         let previous = index(of: own).map { records[$0] }
         let start: Duration? =
             switch (isUp, previous?.finding.isUp) {

@@ -1,12 +1,12 @@
 /// The members' health reports, this node's included.
-extension ClusterVerdict {
+extension ClusterHealthState {
     /// The maximum number of stored reports, several times the number of checkers.
     static let recordsMax = 16
 
     /// A member's latest health report, with times of this node's clock.
     struct Record: Sendable, Equatable {
         var member: String
-        var finding: HealthRule.Finding
+        var finding: HealthRule.CheckResult
         var streak: Int
         var checkedAt: Duration
         var upSince: Duration?
@@ -23,7 +23,7 @@ extension ClusterVerdict {
     }
 
     /// The result of this node's own checks; nil while there is no recent one.
-    var finding: HealthRule.Finding? {
+    var finding: HealthRule.CheckResult? {
         records.first { $0.member == own }?.finding
     }
 
@@ -64,7 +64,7 @@ extension ClusterVerdict {
     }
 
     /// Marks the health reports that this node's own checks contradict.
-    mutating func refute(by finding: HealthRule.Finding) {
+    mutating func refute(by finding: HealthRule.CheckResult) {
         guard finding.isSettled else { return }
         var isChanged = false
         for index in records.indices where records[index].member != own && records[index].finding.isSettled {

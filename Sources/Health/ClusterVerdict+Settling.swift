@@ -1,5 +1,5 @@
 /// Derives the state, the need for local checks and the slow start origin from the health reports.
-extension ClusterVerdict {
+extension ClusterHealthState {
     /// Re-evaluates all derived state.
     mutating func settle(now: Duration) -> Change {
         let before = records.count
@@ -29,7 +29,7 @@ extension ClusterVerdict {
     // MARK: Local checks
 
     /// Decides whether this node has to check the backend itself.
-    mutating func settleChecks(now: Duration) -> Checks {
+    mutating func settleChecks(now: Duration) -> CheckAction {
         let heard = self.heard
         silentSince = heard.contains(where: mayRelyOn) ? nil : silentSince ?? now
         let told = state == .down ? heard : Self.votes(heard)

@@ -12,7 +12,7 @@
 ///
 /// A report that a settled local result contradicts is refuted. The next candidate replaces that member as a checker
 /// until its report changes. All `now` arguments are monotonic times with a common origin.
-package struct ClusterVerdict: Sendable, Equatable {
+package struct ClusterHealthState: Sendable, Equatable {
     /// The timeouts and validity periods for health reports.
     package struct Timing: Sendable, Equatable {
         /// The maximum age of a report's last check.
@@ -71,9 +71,9 @@ package struct ClusterVerdict: Sendable, Equatable {
     package struct Change: Sendable, Equatable {
         package var verdict: CheckHistory.Transition
         /// The required change to local checking.
-        package var checks: Checks
+        package var checks: CheckAction
 
-        package init(verdict: CheckHistory.Transition = .unchanged, checks: Checks = .unchanged) {
+        package init(verdict: CheckHistory.Transition = .unchanged, checks: CheckAction = .unchanged) {
             self.verdict = verdict
             self.checks = checks
         }
@@ -82,7 +82,7 @@ package struct ClusterVerdict: Sendable, Equatable {
     }
 
     /// An instruction for this node's health checker.
-    package enum Checks: Sendable, Equatable {
+    package enum CheckAction: Sendable, Equatable {
         case unchanged
         /// Begin to check, with a ``CheckHistory`` that begins with ``ClusterVerdict/state``.
         case begin

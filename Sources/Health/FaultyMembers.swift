@@ -2,7 +2,7 @@
 ///
 /// Typical causes are a new host without a route to the backends, or a wrong health check port. Backends that are also
 /// down for this node are ignored, so a general outage marks no member as faulty.
-package struct FaultyMembers: Sendable {
+package struct FaultyMemberDetector: Sendable {
     /// The minimum number of backends that a member must report down.
     ///
     /// One alone does not implicate the member.
@@ -18,7 +18,7 @@ package struct FaultyMembers: Sendable {
     package init() {}
 
     /// Counts the members' health reports on one backend.
-    package mutating func count(_ verdict: ClusterVerdict) {
+    package mutating func count(_ verdict: ClusterHealthState) {
         guard verdict.state == .up else { return }
         for record in verdict.records where record.member != verdict.own {
             if record.finding.isUp {

@@ -5,7 +5,7 @@
 /// `docs/development/health-verdict.md`.
 package enum HealthRule {
     /// The result of a member's checks of the backend.
-    package struct Finding: Sendable, Equatable {
+    package struct CheckResult: Sendable, Equatable {
         /// Whether the backend is up by the thresholds.
         package var isUp: Bool
         /// Whether the latest check succeeded.
@@ -27,9 +27,9 @@ package enum HealthRule {
     /// checker.
     package static func state(
         before: CheckHistory.State,
-        own: Finding?,
+        own: CheckResult?,
         hasServed: Bool = false,
-        others: some Collection<Finding>,
+        others: some Collection<CheckResult>,
         checkerCount: Int
     ) -> CheckHistory.State {
         guard let own else {
@@ -48,7 +48,7 @@ package enum HealthRule {
     ///
     /// For an up backend, a majority's latest checks must have failed. For a down backend, any success suffices. An
     /// unchecked backend already has its first check in progress.
-    package static func isInDoubt(_ state: CheckHistory.State, others: some Collection<Finding>) -> Bool {
+    package static func isInDoubt(_ state: CheckHistory.State, others: some Collection<CheckResult>) -> Bool {
         switch state {
         case .up: others.count { !$0.hasSucceeded } * 2 > others.count
         case .down: others.contains(where: \.hasSucceeded)

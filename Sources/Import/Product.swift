@@ -1,5 +1,5 @@
 /// A proxy whose configuration can be imported.
-package enum Product: String, Sendable, CaseIterable {
+package enum SourceProduct: String, Sendable, CaseIterable {
     case nginx
     /// HAProxy.
     case haproxy

@@ -1,5 +1,5 @@
 /// A file name and line number.
-package struct Place: Hashable, Sendable, CustomStringConvertible {
+package struct FilePosition: Hashable, Sendable, CustomStringConvertible {
     /// The file's name, as it was given or included.
     package var file: String
     /// The line, from 1.
@@ -10,7 +10,7 @@ package struct Place: Hashable, Sendable, CustomStringConvertible {
 }
 
 /// A diagnostic for a directive that was not imported exactly.
-package struct Remark: Hashable, Sendable {
+package struct ImportRemark: Hashable, Sendable {
     /// The severity, most severe first.
     package enum Kind: Int, Sendable, Comparable {
         /// The directive restricted access, so the requests that it protected are now denied.
@@ -33,7 +33,7 @@ package struct Remark: Hashable, Sendable {
     /// The severity.
     package var kind: Kind
     /// The directive's source position.
-    package var place: Place
+    package var place: FilePosition
     /// The directive as it is written, in one line.
     package var directive: String
     /// The remedy, or a description of the difference.
@@ -41,18 +41,18 @@ package struct Remark: Hashable, Sendable {
 }
 
 /// Collects remarks while files are read.
-final class Remarks {
-    private(set) var all: [Remark] = []
-    private var seen: Set<Remark> = []
+final class RemarkCollector {
+    private(set) var all: [ImportRemark] = []
+    private var seen: Set<ImportRemark> = []
 
     /// Adds a remark, and returns the comment to write in the directive's place.
     @discardableResult
-    func add(_ kind: Remark.Kind, _ directive: String, at place: Place, _ advice: String) -> String {
-        add([Remark(kind: kind, place: place, directive: directive, advice: advice)]).first ?? ""
+    func add(_ kind: ImportRemark.Kind, _ directive: String, at place: FilePosition, _ advice: String) -> String {
+        add([ImportRemark(kind: kind, place: place, directive: directive, advice: advice)]).first ?? ""
     }
 
     /// Adds the remarks of one block, and returns the comments to write there: one line for all with the same advice.
-    func add(_ remarks: [Remark]) -> [String] {
+    func add(_ remarks: [ImportRemark]) -> [String] {
         let remarks = remarks.map(\.shortened)
         for remark in remarks where seen.insert(remark).inserted { all.append(remark) }
         return RemarkGroup.groups(of: remarks.filter { $0.kind != .unneeded }).map { group in
@@ -65,8 +65,8 @@ final class Remarks {
 
 /// Remarks that give the same advice for several directives.
 struct RemarkGroup {
-    var first: Remark
-    private var others: [Remark] = []
+    var first: ImportRemark
+    private var others: [ImportRemark] = []
 
     /// The directives; all but the first without their values.
     var directives: String {
@@ -79,7 +79,7 @@ struct RemarkGroup {
     }
 
     /// Groups in the order of their first remarks.
-    static func groups(of remarks: [Remark]) -> [Self] {
+    static func groups(of remarks: [ImportRemark]) -> [Self] {
         var groups: [Self] = []
         var indices: [String: Int] = [:]
         for remark in remarks {
@@ -94,10 +94,10 @@ struct RemarkGroup {
         return groups
     }
 
-    private init(first: Remark) { self.first = first }
+    private init(first: ImportRemark) { self.first = first }
 }
 
-extension [Remark] {
+extension [ImportRemark] {
     /// The report for standard error: problems first, then directives that need no action.
     package var lines: [String] {
         let told = RemarkGroup.groups(of: filter { $0.kind != .unneeded }).map { group in
@@ -113,11 +113,11 @@ extension [Remark] {
     }
 }
 
-extension Remark {
+extension ImportRemark {
     /// The directive without its values.
     fileprivate var name: String {
         let words = directive.split(separator: " ")
-        let count = words.first.map { HAProxyTable.pairs.contains(String($0)) } ?? false ? 2 : 1
+        let count = words.first.map { HAProxyKeywordTable.pairs.contains(String($0)) } ?? false ? 2 : 1
         return words.prefix(count).joined(separator: " ")
     }
 
@@ -129,7 +129,7 @@ extension Remark {
     }
 }
 
-extension Remark.Kind {
+extension ImportRemark.Kind {
     fileprivate var text: String {
         switch self {
         case .refused: "now denied"

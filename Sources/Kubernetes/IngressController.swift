@@ -4,19 +4,19 @@ import Synchronization
 /// Watches Ingresses and Gateways, applies their configuration to the node, and writes their status.
 package final class IngressController: Sendable {
     /// The controller's interface to its node.
-    package struct Node: Sendable {
+    package struct NodeCallbacks: Sendable {
         /// Returns the active configuration from the file.
         package var file: @Sendable () -> Configuration
         /// Replaces backend lists by name.
         ///
         /// A nil value removes the list.
-        package var supply: @Sendable ([String: [ListedBackend]?]) -> Void
+        package var supply: @Sendable ([String: [BackendListEntry]?]) -> Void
         /// Applies routes, pools and certificates.
         ///
         /// Returns false if the call must be retried.
         package var apply: @Sendable (SourceState) async -> Bool
         /// Returns the errors in the active configuration fragments.
-        package var faults: @Sendable () -> [PartFault]
+        package var faults: @Sendable () -> [FragmentError]
         /// Queries one cluster member, or all, and returns responses by member name.
         ///
         /// Nil if queries are not allowed.
@@ -27,16 +27,16 @@ package final class IngressController: Sendable {
         package init(
             name: String,
             file: @escaping @Sendable () -> Configuration,
-            supply: @escaping @Sendable ([String: [ListedBackend]?]) -> Void,
+            supply: @escaping @Sendable ([String: [BackendListEntry]?]) -> Void,
             apply: @escaping @Sendable (SourceState) async -> Bool,
-            faults: @escaping @Sendable () -> [PartFault]
+            faults: @escaping @Sendable () -> [FragmentError]
         ) {
             (self.name, self.file, self.supply, self.apply, self.faults) = (name, file, supply, apply, faults)
         }
     }
 
     /// Validation functions from modules that this one does not depend on.
-    package struct Checks: Sendable {
+    package struct Validators: Sendable {
         /// Returns the error in a PCRE2 regex, if any.
         var regex: @Sendable (String) -> String?
         var isUsable: @Sendable (SuppliedCertificate) -> Bool
@@ -55,7 +55,7 @@ package final class IngressController: Sendable {
         /// The ports of the latest translation.
         ///
         /// `unneeded` has those that only older pools use.
-        var needed = ShardedTable<Translation.PortUse>()
+        var needed = ShardedTable<KubernetesTranslation.PortUse>()
         var unneeded: Set<ServicePort> = []
         /// The keys of the served Ingresses.
         ///
@@ -74,14 +74,14 @@ package final class IngressController: Sendable {
     private static let pauseMax = Duration.seconds(5)
 
     private let source: KubernetesSource
-    private let server: APIServer
-    private let checks: Checks
+    private let server: KubernetesClient
+    private let checks: Validators
     private let store = ObjectStore()
-    private let watches: [any KindWatch]
+    private let watches: [any ResourceWatch]
     private let kinds: [String]
     private let state = Mutex(State())
 
-    package init(_ source: KubernetesSource, server: APIServer, checks: Checks) {
+    package init(_ source: KubernetesSource, server: KubernetesClient, checks: Validators) {
         (self.source, self.server, self.checks) = (source, server, checks)
         watches = source.watches(into: store)
         kinds = watches.map(\.name)
@@ -102,14 +102,14 @@ package final class IngressController: Sendable {
             return SourceState(trouble: "the API server \(error.text)")
         }
         var translator = ObjectTranslator(source, checks: checks)
-        let listeners = IngressSite.Listener.all(of: file)
+        let listeners = IngressRouteBuilder.Listener.all(of: file)
         var state = translator.translate(store.objects, after: ObjectChanges(), for: listeners).state
         state.trouble = trouble
         return state
     }
 
     /// Runs the controller until the task is cancelled.
-    package func run(for node: Node) async {
+    package func run(for node: NodeCallbacks) async {
         // API requests end only by timeout, so use unstructured tasks that shutdown does not wait for.
         let requests = watches.map { watch in Task { await watch.follow(self.server) } } + [Task { await report(node) }]
         defer { for task in requests { task.cancel() } }
@@ -125,14 +125,14 @@ package final class IngressController: Sendable {
 
     // MARK: Routes
 
-    private func translate(for node: Node) async {
+    private func translate(for node: NodeCallbacks) async {
         var translator = ObjectTranslator(source, checks: checks)
-        var applied: (state: SourceState, listeners: [IngressSite.Listener], mayWrite: Bool)?
+        var applied: (state: SourceState, listeners: [IngressRouteBuilder.Listener], mayWrite: Bool)?
         var pause = Self.interval
         while await Self.pause(pause) {
             pause = Self.interval
             guard store.knows(kinds) else { continue }
-            let (listeners, trouble) = (IngressSite.Listener.all(of: node.file()), self.trouble)
+            let (listeners, trouble) = (IngressRouteBuilder.Listener.all(of: node.file()), self.trouble)
             let mayWrite = knowsGateways
             let changes = store.change { $0.takeChanges() }
             let isSame =
@@ -180,9 +180,9 @@ package final class IngressController: Sendable {
     // MARK: Backends
 
     /// Supplies the backend lists of newly used ports.
-    private func need(_ ports: ShardedTable<Translation.PortUse>, _ node: Node) {
+    private func need(_ ports: ShardedTable<KubernetesTranslation.PortUse>, _ node: NodeCallbacks) {
         state.withLock { state in
-            var lists: [String: [ListedBackend]?] = [:]
+            var lists: [String: [BackendListEntry]?] = [:]
             let objects = store.objects
             for name in ports.names(differingFrom: state.needed) {
                 guard let port = ports[name]?.port else {
@@ -200,9 +200,9 @@ package final class IngressController: Sendable {
     }
 
     /// Removes the backend lists that no active pool needs.
-    private func forgetUnneeded(_ node: Node) {
+    private func forgetUnneeded(_ node: NodeCallbacks) {
         state.withLock { state in
-            var lists: [String: [ListedBackend]?] = [:]
+            var lists: [String: [BackendListEntry]?] = [:]
             for port in state.unneeded {
                 for service in port.services {
                     state.ports[service]?.remove(port)
@@ -216,7 +216,7 @@ package final class IngressController: Sendable {
     }
 
     /// Supplies backend lists for only the Services whose endpoints changed.
-    private func supplyChanges(to node: Node) {
+    private func supplyChanges(to node: NodeCallbacks) {
         // Under the lock, so that no older list overtakes a newer one.
         state.withLock { state in
             let lists = store.change { [ports = state.ports] objects in
@@ -230,7 +230,7 @@ package final class IngressController: Sendable {
 
     // MARK: Reports
 
-    private func report(_ node: Node) async {
+    private func report(_ node: NodeCallbacks) async {
         var reporter = IngressReporter(source)
         while await Self.pause(.seconds(1)) {
             guard store.isLive(kinds), case (let served?, let writes) = state.withLock({ ($0.served, $0.writes) })
@@ -255,7 +255,7 @@ package final class IngressController: Sendable {
 
 extension IngressController {
     /// How current a member's objects are.
-    private enum Knowledge: UInt8 {
+    private enum Freshness: UInt8 {
         /// The member has only its last known state.
         case old = 1
         case live = 2
@@ -270,16 +270,16 @@ extension IngressController {
     package func answer(_ question: [UInt8]) -> [UInt8]? {
         guard question.starts(with: Self.question.utf8), store.knows(kinds) else { return nil }
         let words = String(decoding: question.dropFirst(Self.question.utf8.count), as: UTF8.self).split(separator: " ")
-        guard let kind = words.first else { return [(store.isLive(kinds) ? Knowledge.live : .old).rawValue] }
+        guard let kind = words.first else { return [(store.isLive(kinds) ? Freshness.live : .old).rawValue] }
         return watches.first { $0.name == kind }?.page(after: words.dropFirst().joined())
     }
 
-    private func members(_ node: Node) async -> [String: Knowledge] {
-        await node.ask?(Array(Self.question.utf8), nil).compactMapValues { $0.first.flatMap(Knowledge.init) } ?? [:]
+    private func members(_ node: NodeCallbacks) async -> [String: Freshness] {
+        await node.ask?(Array(Self.question.utf8), nil).compactMapValues { $0.first.flatMap(Freshness.init) } ?? [:]
     }
 
     /// Copies objects from another member while the API server is unavailable, at startup or to this node alone.
-    private func copyFromMembers(_ node: Node) async {
+    private func copyFromMembers(_ node: NodeCallbacks) async {
         guard let ask = node.ask else { return }
         // Give an unresponsive API server a few seconds at startup.
         let patience = ContinuousClock.now + .seconds(3)

@@ -1,7 +1,7 @@
 import Glibc
 
 /// Writes log lines to a file, a pipe, a terminal or a socket.
-final class DescriptorSink: LogSink {
+final class FileDescriptorSink: LogSink {
     /// The most bytes in one write to anything but a file: a pipe accepts that many either completely or not at all (PIPE_BUF of
     /// pipe(7)), so the lines of several processes do not mix.
     private static let readerBytesMax = 4_096
@@ -94,7 +94,7 @@ final class DescriptorSink: LogSink {
 
     // MARK: Writing
 
-    func write(_ bytes: UnsafeRawBufferPointer) -> SinkResult {
+    func write(_ bytes: UnsafeRawBufferPointer) -> LogWriteResult {
         let part = self.kind == .file ? bytes : Self.wholeLines(bytes)
         // Only an inherited descriptor can block; those opened here are in non-blocking mode.
         if !self.isOwn, self.kind == .pipe || self.kind == .terminal, !self.isWritable { return self.whenFull }
@@ -112,7 +112,7 @@ final class DescriptorSink: LogSink {
         }
     }
 
-    private var whenFull: SinkResult { self.kind == .terminal ? .busy : .full(self.descriptor) }
+    private var whenFull: LogWriteResult { self.kind == .terminal ? .busy : .full(self.descriptor) }
 
     /// As many whole lines as fit in one write, or a part of a long line.
     private static func wholeLines(_ bytes: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {

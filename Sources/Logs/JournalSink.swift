@@ -31,7 +31,7 @@ final class JournalSink: LogSink {
     }
 
     /// Sends without connecting, since a restarted journal may have a new socket at the same path.
-    func write(_ bytes: UnsafeRawBufferPointer) -> SinkResult {
+    func write(_ bytes: UnsafeRawBufferPointer) -> LogWriteResult {
         let count =
             self.address?.use { address, length in
                 sendto(self.socket, bytes.baseAddress, bytes.count, CInt(MSG_NOSIGNAL), address, length)

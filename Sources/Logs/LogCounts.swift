@@ -3,7 +3,7 @@ import Synchronization
 /// Counts dropped log output.
 ///
 /// Outputs that replace one another may share an instance.
-package final class LogCounts: Sendable {
+package final class LogLossCounters: Sendable {
     package struct Losses: Sendable, Equatable {
         /// The number of dropped chunks, each of one or more lines.
         package var pieces: UInt64 = 0

@@ -1,10 +1,10 @@
 import Glibc
 
-extension LogOutput.Place {
+extension LogOutput.Destination {
     /// The default message size limits of log consumers, in bytes.
     ///
     /// Longer messages are split or dropped.
-    private enum Taken {
+    private enum SizeLimits {
         /// The default `maxMessageSize` of rsyslog, excluding the length prefix.
         static let syslog = 8_096
         /// A datagram over IPv4.
@@ -24,14 +24,14 @@ extension LogOutput.Place {
     package func lineMax(_ messageMax: Int?) -> Int {
         switch self {
         case .syslog(let server, _):
-            let size = messageMax ?? Taken.syslog
+            let size = messageMax ?? SizeLimits.syslog
             let isDatagram = if case .tcp = server.address { false } else { true }
-            let header = SyslogForm(server, hasSeverities: false).headerSize
+            let header = SyslogFormatter(server, hasSeverities: false).headerSize
             // The line feed is not sent.
-            return (isDatagram ? min(size, Taken.datagram) : size) - header + 1
-        case .file(let path): return messageMax ?? (Self.isPipe(path) ? Taken.sharedPipe : Taken.file)
+            return (isDatagram ? min(size, SizeLimits.datagram) : size) - header + 1
+        case .file(let path): return messageMax ?? (Self.isPipe(path) ? SizeLimits.sharedPipe : SizeLimits.file)
         case .descriptor(let descriptor):
-            return messageMax ?? (Self.isSharedPipe(descriptor) ? Taken.sharedPipe : Taken.output)
+            return messageMax ?? (Self.isSharedPipe(descriptor) ? SizeLimits.sharedPipe : SizeLimits.output)
         // The journal limits each field separately.
         case .journal: return .max
         }

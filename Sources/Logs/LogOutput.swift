@@ -1,6 +1,6 @@
 /// A destination for log lines, which all threads can use: writing never blocks.
 package final class LogOutput: Sendable {
-    package enum Place: Sendable, Equatable {
+    package enum Destination: Sendable, Equatable {
         /// A file to append to; created with mode 0640 if it does not exist.
         case file(String)
         /// A descriptor that the process was started with, such as standard output.
@@ -34,17 +34,17 @@ package final class LogOutput: Sendable {
     ///   - counts: The counters for dropped output.
     ///   - gapNotice: Builds a line that reports the number of dropped chunks, or nil for none.
     package init(
-        _ place: Place,
+        _ place: Destination,
         bytesMax: Int,
-        counts: LogCounts,
+        counts: LogLossCounters,
         gapNotice: (@Sendable (Int) -> [UInt8])? = nil
     ) {
         self.queue = LogQueue(bytesMax: bytesMax, tellsGaps: gapNotice != nil, counts: counts)
         self.thread = .shared
         let sink: any LogSink =
             switch place {
-            case .file(let path): DescriptorSink(path: path)
-            case .descriptor(let descriptor): DescriptorSink(inherited: descriptor)
+            case .file(let path): FileDescriptorSink(path: path)
+            case .descriptor(let descriptor): FileDescriptorSink(inherited: descriptor)
             case .journal(let path): JournalSink(path: path)
             case .syslog(let server, let hasSeverities): SyslogSink(server, hasSeverities: hasSeverities)
             }

@@ -22,7 +22,7 @@ final class LogQueue: Sendable {
     private enum Ending { case no, whenWritten, now }
 
     private struct State {
-        var waiting = WaitingText()
+        var waiting = LogChunkQueue()
         /// The unwritten bytes of the current chunk.
         var underWay = 0
         /// The number of chunks dropped since the last notice.
@@ -38,13 +38,13 @@ final class LogQueue: Sendable {
 
     private let bytesMax: Int
     private let tellsGaps: Bool
-    private let counts: LogCounts
+    private let counts: LogLossCounters
     private let state = Mutex(State())
 
     /// Creates an empty queue.
     ///
     /// If `reportsGaps`, a notice is logged where lines were dropped.
-    init(bytesMax: Int, tellsGaps: Bool, counts: LogCounts) {
+    init(bytesMax: Int, tellsGaps: Bool, counts: LogLossCounters) {
         self.bytesMax = bytesMax
         self.tellsGaps = tellsGaps
         self.counts = counts
@@ -183,7 +183,7 @@ final class LogQueue: Sendable {
 }
 
 /// A FIFO queue of log chunks with amortized constant-time removal.
-struct WaitingText {
+struct LogChunkQueue {
     private var pieces: [[UInt8]] = []
     private var first = 0
     private(set) var byteCount = 0
@@ -208,7 +208,7 @@ struct WaitingText {
     }
 
     mutating func removeAll() -> [[UInt8]] {
-        defer { self = WaitingText() }
+        defer { self = LogChunkQueue() }
         return Array(self.pieces[self.first...])
     }
 }

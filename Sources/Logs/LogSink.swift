@@ -3,7 +3,7 @@ import Glibc
 /// A destination that the log thread writes to without ever waiting for a reader.
 protocol LogSink: AnyObject {
     /// Writes some of the bytes from the beginning, or all of them.
-    func write(_ bytes: UnsafeRawBufferPointer) -> SinkResult
+    func write(_ bytes: UnsafeRawBufferPointer) -> LogWriteResult
 
     /// Opens the destination if it is not open.
     ///
@@ -29,7 +29,7 @@ extension LogSink {
     var failureSubject: String { "cannot write" }
 }
 
-enum SinkResult: Equatable {
+enum LogWriteResult: Equatable {
     /// This many bytes were written.
     case wrote(Int)
     /// The destination is full; poll(2) reports when this descriptor has room again.

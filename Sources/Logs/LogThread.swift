@@ -11,14 +11,14 @@ final class LogThread: Sendable {
     static let shared = LogThread()
 
     /// A writer that is being passed to the thread, and is used only there from then on.
-    private struct Arrival: @unchecked Sendable {
+    private struct PendingWriter: @unchecked Sendable {
         let writer: LogWriter
     }
 
     /// An eventfd that wakes the thread.
     private let bell: CInt
     private let isAsleep = Atomic(false)
-    private let arrivals = Mutex<[Arrival]>([])
+    private let arrivals = Mutex<[PendingWriter]>([])
 
     private init() {
         self.bell = clinux_eventfd(0, O_CLOEXEC | O_NONBLOCK)
@@ -29,7 +29,7 @@ final class LogThread: Sendable {
 
     /// Adds a destination to the thread.
     func add(_ writer: sending LogWriter) {
-        let arrival = Arrival(writer: writer)
+        let arrival = PendingWriter(writer: writer)
         self.arrivals.withLock { $0.append(arrival) }
         self.wake()
     }

@@ -93,7 +93,7 @@ final class LogWriter {
         return .isOver
     }
 
-    private func writeSome() -> SinkResult {
+    private func writeSome() -> LogWriteResult {
         if self.needsLineEnd {
             let result = withUnsafeBytes(of: UInt8(ascii: "\n")) { self.sink.write($0) }
             guard case .wrote(1) = result else { return result }

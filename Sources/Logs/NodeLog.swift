@@ -13,9 +13,9 @@ package final class NodeLog: Sendable {
     /// The most queued bytes: enough for hours of a node with many messages.
     private static let bytesMax = 1 << 20
 
-    package let recent = RecentMessages()
-    private let counts = LogCounts()
-    private let form: NodeMessage.Form
+    package let recent = RecentLogMessages()
+    private let counts = LogLossCounters()
+    private let form: NodeLogMessage.Format
     private let standardError: LogOutput
     private let messages: LogOutput
     private let threshold = Mutex(Logger.Level.info)
@@ -32,7 +32,7 @@ package final class NodeLog: Sendable {
     }
 
     private convenience init() {
-        let form: NodeMessage.Form =
+        let form: NodeLogMessage.Format =
             Self.isStandardErrorTheJournal ? .journal : isatty(STDERR_FILENO) == 1 ? .terminal : .file
         self.init(form, standardError: .descriptor(STDERR_FILENO), journal: JournalSink.standardPath)
     }
@@ -40,10 +40,10 @@ package final class NodeLog: Sendable {
     /// Creates a log with the given line format.
     ///
     /// `journal` is the path of the journal's socket.
-    init(_ form: NodeMessage.Form, standardError: LogOutput.Place, journal: String) {
+    init(_ form: NodeLogMessage.Format, standardError: LogOutput.Destination, journal: String) {
         self.form = form
         let counts = self.counts
-        func output(_ place: LogOutput.Place, _ form: NodeMessage.Form) -> LogOutput {
+        func output(_ place: LogOutput.Destination, _ form: NodeLogMessage.Format) -> LogOutput {
             LogOutput(place, bytesMax: Self.bytesMax, counts: counts) { Self.gapNotice($0, as: form) }
         }
         self.standardError = output(standardError, form == .journal ? .file : form)
@@ -51,8 +51,8 @@ package final class NodeLog: Sendable {
         self.lineMax = standardError.lineMax(nil)
     }
 
-    private static func gapNotice(_ count: Int, as form: NodeMessage.Form) -> [UInt8] {
-        let message = NodeMessage(
+    private static func gapNotice(_ count: Int, as form: NodeLogMessage.Format) -> [UInt8] {
+        let message = NodeLogMessage(
             level: .warning,
             label: "apus",
             source: "Logs",
@@ -76,7 +76,7 @@ package final class NodeLog: Sendable {
     package func use(_ server: SyslogServer?, messageMax: Int? = nil) {
         let former = self.syslog.withLock { $0 }
         let new = server.map { server in
-            let place = LogOutput.Place.syslog(server, hasSeverities: true)
+            let place = LogOutput.Destination.syslog(server, hasSeverities: true)
             let kept = former?.server == server ? former?.output : nil
             let output =
                 kept
@@ -97,7 +97,7 @@ package final class NodeLog: Sendable {
 
     /// Writes a line to standard error unchanged, such as the reason why the program fails.
     package func print(_ line: String) {
-        self.standardError.write(Array((PlainText.of(line) + "\n").utf8))
+        self.standardError.write(Array((TextSanitizer.of(line) + "\n").utf8))
     }
 
     /// Waits until everything is written, or there has been no progress for a while.
@@ -150,7 +150,7 @@ extension NodeLog {
                 metadata["error.message"] = "\(error)"
                 metadata["error.type"] = "\(String(reflecting: type(of: error)))"
             }
-            let message = NodeMessage(
+            let message = NodeLogMessage(
                 level: event.level,
                 label: self.label,
                 source: event.source,

@@ -3,7 +3,7 @@ import Glibc
 import Logging
 
 /// A diagnostic log message, which can be rendered in each log format.
-struct NodeMessage {
+struct NodeLogMessage {
     /// The most bytes of a field's value in the journal; it accepts more, but no message of a node needs that.
     private static let journalValueMax = 4_096
 
@@ -15,7 +15,7 @@ struct NodeMessage {
     var metadata: Logger.Metadata
 
     /// The line formats, by destination.
-    enum Form: Sendable {
+    enum Format: Sendable {
         /// A file, or input of a program: the time and all fields come before the message.
         case file
         /// A terminal with a person watching: the message comes first.
@@ -29,27 +29,27 @@ struct NodeMessage {
     /// Renders the message for a ``LogOutput``.
     ///
     /// `lineMax` is the maximum length including the line feed. The journal has separate limits.
-    func bytes(as form: Form, lineMax: Int = .max) -> [UInt8] {
+    func bytes(as form: Format, lineMax: Int = .max) -> [UInt8] {
         switch form {
         case .file: Array((self.plain(lineMax - 1, \.fileLine) + "\n").utf8)
         case .terminal: Array((self.plain(lineMax - 1, \.terminalLine) + "\n").utf8)
         case .journal: self.journalFields
-        case .syslog: SyslogForm.line(severity: self.priority, self.plain(lineMax - 1, \.syslogLine))
+        case .syslog: SyslogFormatter.line(severity: self.priority, self.plain(lineMax - 1, \.syslogLine))
         }
     }
 
     /// Renders a line of at most `sizeMax` bytes, truncating the longest values first.
     private func plain(_ sizeMax: Int, _ line: (Self) -> String) -> String {
-        let whole = PlainText.of(line(self))
+        let whole = TextSanitizer.of(line(self))
         guard whole.utf8.count > sizeMax else { return whole }
-        let lengths = ([self.text] + self.metadata.values.map { "\($0)" }).map { PlainText.of($0).utf8.count }
+        let lengths = ([self.text] + self.metadata.values.map { "\($0)" }).map { TextSanitizer.of($0).utf8.count }
         let room = sizeMax - (whole.utf8.count - lengths.reduce(0, +))
-        let most = TextShares.most(for: lengths, in: room)
+        let most = TruncationBudget.most(for: lengths, in: room)
         var short = self
-        short.text = PlainText.of(self.text, bytesMax: most)
-        short.metadata = self.metadata.mapValues { .string(PlainText.of("\($0)", bytesMax: most)) }
+        short.text = TextSanitizer.of(self.text, bytesMax: most)
+        short.metadata = self.metadata.mapValues { .string(TextSanitizer.of("\($0)", bytesMax: most)) }
         // The line may still be too long: field names are not truncated, and this format may omit a counted value.
-        return PlainText.of(line(short), bytesMax: sizeMax)
+        return TextSanitizer.of(line(short), bytesMax: sizeMax)
     }
 
     private var sortedMetadata: [(key: String, value: String)] {
@@ -117,7 +117,7 @@ struct NodeMessage {
         var fields = [("MESSAGE", message), ("PRIORITY", "\(self.priority)"), ("SYSLOG_IDENTIFIER", "apus")]
         fields += self.sortedMetadata.map { (Self.fieldName($0.key), $0.value) }
         return fields.flatMap { name, value in
-            Array("\(name)=\(PlainText.of(value, bytesMax: Self.journalValueMax))\n".utf8)
+            Array("\(name)=\(TextSanitizer.of(value, bytesMax: Self.journalValueMax))\n".utf8)
         }
     }
 

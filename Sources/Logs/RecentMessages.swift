@@ -4,7 +4,7 @@ package import Logging
 import Synchronization
 
 /// Keeps the latest notable log messages for the node's status.
-package final class RecentMessages: Sendable {
+package final class RecentLogMessages: Sendable {
     package struct Message: Sendable, Equatable {
         /// When it was logged, in seconds since 1970.
         package var time: Int64
@@ -25,12 +25,12 @@ package final class RecentMessages: Sendable {
     package var all: [Message] { self.messages.withLock { $0 } }
 
     /// Keeps a message, if it is severe enough.
-    func keep(_ message: NodeMessage) {
+    func keep(_ message: NodeLogMessage) {
         guard message.level >= Self.level else { return }
         // These messages are shown without an admin token, which client addresses require.
         var message = message
         message.metadata["client"] = nil
-        let text = PlainText.of(message.briefLine, bytesMax: Self.sizeMax)
+        let text = TextSanitizer.of(message.briefLine, bytesMax: Self.sizeMax)
         let kept = Message(time: Int64(Glibc.time(nil)), level: message.level, text: text)
         self.messages.withLock { messages in
             if messages.count >= Self.countMax { messages.removeFirst() }

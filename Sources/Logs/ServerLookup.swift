@@ -3,7 +3,7 @@ import Glibc
 import Synchronization
 
 /// Resolves a host name on a separate thread, since DNS can be slow.
-final class ServerLookup: Sendable {
+final class SyslogHostResolver: Sendable {
     /// The state of the look-up.
     enum Result: Sendable {
         case underWay

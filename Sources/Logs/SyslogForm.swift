@@ -1,7 +1,7 @@
 import Glibc
 
 /// Converts log lines to syslog messages.
-struct SyslogForm {
+struct SyslogFormatter {
     /// The severity of lines that have none: informational.
     private static let usualSeverity = 6
 

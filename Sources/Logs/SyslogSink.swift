@@ -6,8 +6,8 @@ import Glibc
 /// Multiple addresses are tried in order, starting with the last one that worked (RFC 6724 section 2).
 final class SyslogSink: LogSink {
     private let server: SyslogServer
-    private var form: SyslogForm
-    private let lookup: ServerLookup?
+    private var form: SyslogFormatter
+    private let lookup: SyslogHostResolver?
     private var socket: CInt = -1
     private var addresses: [SocketAddressBytes] = []
     /// The address in use, or to be tried next.
@@ -17,7 +17,7 @@ final class SyslogSink: LogSink {
     private var isConnecting = false
     /// The unsent rest of a message over TCP, and the length of its line.
     private var rest: (message: ArraySlice<UInt8>, line: Int)?
-    private var unsure = UnsureDatagrams()
+    private var unsure = UnconfirmedDatagrams()
 
     /// Creates a sink.
     ///
@@ -27,11 +27,11 @@ final class SyslogSink: LogSink {
     ///   - addresses: The server's addresses, if they need no lookup.
     init(_ server: SyslogServer, hasSeverities: Bool, at addresses: [SocketAddressBytes]? = nil) {
         self.server = server
-        self.form = SyslogForm(server, hasSeverities: hasSeverities)
+        self.form = SyslogFormatter(server, hasSeverities: hasSeverities)
         self.lookup =
             switch server.address {
             case .unix: nil
-            case .udp(let host, let port), .tcp(let host, let port): ServerLookup(host, port: port, known: addresses)
+            case .udp(let host, let port), .tcp(let host, let port): SyslogHostResolver(host, port: port, known: addresses)
             }
     }
 
@@ -122,7 +122,7 @@ final class SyslogSink: LogSink {
     // MARK: Writing
 
     /// Sends the first line.
-    func write(_ bytes: UnsafeRawBufferPointer) -> SinkResult {
+    func write(_ bytes: UnsafeRawBufferPointer) -> LogWriteResult {
         let end = bytes.firstIndex(of: UInt8(ascii: "\n")) ?? bytes.endIndex
         let length = min(bytes.count, end + 1)
         guard end > 0 else { return .wrote(length) }
@@ -135,7 +135,7 @@ final class SyslogSink: LogSink {
         }
     }
 
-    private func sendDatagram(_ line: Slice<UnsafeRawBufferPointer>, length: Int) -> SinkResult {
+    private func sendDatagram(_ line: Slice<UnsafeRawBufferPointer>, length: Int) -> LogWriteResult {
         while let message = self.unsure.next() {
             let code = self.send(message)
             if code == EAGAIN || code == ENOBUFS { return .busy }
@@ -160,7 +160,7 @@ final class SyslogSink: LogSink {
         }
     }
 
-    private func sendOn(_ line: Slice<UnsafeRawBufferPointer>, length: Int) -> SinkResult {
+    private func sendOn(_ line: Slice<UnsafeRawBufferPointer>, length: Int) -> LogWriteResult {
         if self.isConnecting {
             var wanted = pollfd(fd: self.socket, events: Int16(POLLOUT), revents: 0)
             guard poll(&wanted, 1, 0) == 1 else { return .full(self.socket) }

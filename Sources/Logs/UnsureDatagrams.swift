@@ -1,5 +1,5 @@
 /// Keeps recently sent syslog datagrams, to resend them to the next address if the port turns out to be unreachable.
-struct UnsureDatagrams {
+struct UnconfirmedDatagrams {
     /// How long the ICMP error for a first datagram may take.
     private static let patience = Duration.seconds(1)
     /// The most messages that are kept.

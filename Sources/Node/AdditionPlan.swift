@@ -2,7 +2,7 @@ import Control
 import Gossip
 
 /// The override change needed to add or remove a backend, given the pool's current state.
-enum AdditionPlan: Equatable {
+enum BackendListPlan: Equatable {
     /// Set the presence override to this value, or clear it if nil.
     case decide(UInt32?)
     /// The pool is already in the requested state.
@@ -22,8 +22,8 @@ enum AdditionPlan: Equatable {
     ///   - address: The backend's address.
     ///   - isConfigured: Whether the backend is in the pool without any override.
     ///   - current: The value of the backend's current presence override.
-    init(_ command: AdditionCommand, address: String, isOwn: Bool, present: UInt32?) {
-        let isAdded = present != nil && present != Decision.removed
+    init(_ command: BackendListCommand, address: String, isOwn: Bool, present: UInt32?) {
+        let isAdded = present != nil && present != BackendOverride.removed
         switch command.change {
         case .add(let weight) where isAdded || !isOwn:
             self = .decide(UInt32(clamping: weight ?? 1))
@@ -35,11 +35,11 @@ enum AdditionPlan: Equatable {
                 """
             )
         case .add: self = present == nil ? .nothing : .decide(nil)
-        case .remove where isOwn: self = .decide(Decision.removed)
+        case .remove where isOwn: self = .decide(BackendOverride.removed)
         case .remove where isAdded && command.expires != nil:
             self = .conflict("\(address) was added at runtime, so removal is permanent; use apus drain --expires")
         case .remove where isAdded: self = .decide(nil)
-        case .remove where present == Decision.removed: self = .nothing
+        case .remove where present == BackendOverride.removed: self = .nothing
         case .remove: self = .missing("pool \(command.pool) has no backend \(address); apus pools lists them")
         }
     }

@@ -4,10 +4,10 @@ import Gossip
 
 extension BackendCommand {
     /// The backend property that the command overrides.
-    var subject: Decision.Subject {
+    var subject: BackendOverride.Subject {
         switch self.change {
-        case .weight: Decision.Subject(pool: self.pool, backend: self.backend, property: .weight)
-        case .drain: Decision.Subject(pool: self.pool, backend: self.backend, property: .drain)
+        case .weight: BackendOverride.Subject(pool: self.pool, backend: self.backend, property: .weight)
+        case .drain: BackendOverride.Subject(pool: self.pool, backend: self.backend, property: .drain)
         }
     }
 
@@ -25,6 +25,6 @@ extension BackendCommand {
     /// backend, even if its pool uses discovery.
     func expiry(now: UInt64, origin: BackendOrigin) -> UInt64? {
         if let expires = self.expires { return now &+ UInt64(max(0, min(expires / .milliseconds(1), 1e15))) }
-        return self.value != nil && (self.isKept || origin == .besideLists) ? Decision.keptExpiry(from: now) : nil
+        return self.value != nil && (self.isKept || origin == .besideLists) ? BackendOverride.keptExpiry(from: now) : nil
     }
 }

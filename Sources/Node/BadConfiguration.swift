@@ -1,5 +1,5 @@
 /// The error thrown for an invalid configuration.
-package struct BadConfiguration: Error, Sendable, Equatable {
+package struct InvalidConfigurationError: Error, Sendable, Equatable {
     /// One or more error messages, as `apus check` prints them.
     package var lines: [String]
 

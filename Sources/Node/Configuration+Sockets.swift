@@ -14,7 +14,7 @@ extension Configuration {
         }
         let named = self.listeners.map(\.socket) + [self.health?.socket]
         for name in named.compactMap({ $0 }) { places[name] = nil }
-        let host = SharedHost(sockets: places)
+        let host = HostInfo(sockets: places)
         var configuration = self
         for index in self.listeners.indices
         where self.listeners[index].socket == nil && self.listeners[index].sessions == nil {

@@ -7,7 +7,7 @@ struct ContainerService: Service {
     private static let interval = Duration.seconds(1)
 
     let source: ContainerSource
-    let reload: Reload
+    let reload: ConfigurationReloader
 
     func run() async throws {
         await cancelWhenGracefulShutdown {

@@ -19,7 +19,7 @@ extension Node {
             checkRegex: { self.validateRegularExpression($0) },
             checkFile: { self.validateFile($0, isStrict: false) }
         )
-        let client = SourceClient(trusting: nil)
+        let client = ConfigurationSourceClient(trusting: nil)
         return ContainerWatch(asking: { await client.ask(docker.engine, $0, $1, $2) }, reader: reader).states
     }
 
@@ -53,7 +53,7 @@ extension Node {
     /// Returns the current errors of the configured containers and Ingresses, one line each.
     package static func sourceFaults(for configuration: Configuration) async -> [String] {
         let containers = await self.firstContainers(for: configuration, of: self.containers)
-        var joined = JoinedConfiguration(configuration, containers)
+        var joined = MergedConfiguration(configuration, containers)
         if let ingresses = await self.ingressController(for: configuration)?.look(for: configuration) {
             joined = joined.with(ingresses: ingresses)
         }
@@ -61,7 +61,7 @@ extension Node {
     }
 }
 
-extension SourceClient {
+extension ConfigurationSourceClient {
     /// The maximum response size from the engine, enough for a few thousand containers.
     private static let engineSizeMax = 16 << 20
 
@@ -70,8 +70,8 @@ extension SourceClient {
         _ path: String,
         _ timeout: Duration,
         _ piece: (@Sendable ([UInt8]) -> Void)?
-    ) async -> ListAnswer {
-        let address = WebAddress(path, at: engine)
+    ) async -> ListFetchResult {
+        let address = HTTPURL(path, at: engine)
         do throws(HTTPClient.Failure) {
             let answer = try await self.send(
                 .init(address, timeout: timeout, sizeMax: Self.engineSizeMax, piece: piece)

@@ -4,13 +4,13 @@ import Gossip
 import ServiceLifecycle
 
 /// Publishes changes in the node's readiness and drain state to the cluster.
-struct FactsService: Service {
+struct ReadinessPublisher: Service {
     /// The polling interval.
     private static let interval = Duration.milliseconds(100)
 
     let cluster: ClusterService
     let readiness: Readiness
-    let facts: NodeFacts
+    let facts: MemberMetadata
 
     func run() async throws {
         // This service stops after the data plane, so the cluster learns that the node is draining.

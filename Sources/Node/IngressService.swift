@@ -9,13 +9,13 @@ import ServiceLifecycle
 /// Keeps the node's configuration in sync with Kubernetes Ingresses and Gateways.
 struct IngressService: Service {
     private let controller: IngressController
-    private let node: IngressController.Node
+    private let node: IngressController.NodeCallbacks
 
     /// Returns nil if Kubernetes is not configured.
-    init?(_ part: Node.ClusterPart, reload: Reload, discovery: Discovery, cluster: ClusterService?) {
+    init?(_ part: Node.ClusterContext, reload: ConfigurationReloader, discovery: Discovery, cluster: ClusterService?) {
         guard let controller = part.ingresses else { return nil }
         self.controller = controller
-        var node = IngressController.Node(
+        var node = IngressController.NodeCallbacks(
             name: part.name,
             file: { reload.file },
             supply: { discovery.supply($0) },
@@ -43,17 +43,17 @@ extension Node {
 
     /// Returns nil if Kubernetes is not configured.
     static func ingressController(for configuration: Configuration) -> IngressController? {
-        let checks = IngressController.Checks(
+        let checks = IngressController.Validators(
             regex: { self.validateRegularExpression($0) },
             isUsable: { self.validateFile(.suppliedCertificate($0), isStrict: false).allSatisfy(\.isWarning) }
         )
         return configuration.kubernetes.map { IngressController($0, server: self.apiServer(of: $0), checks: checks) }
     }
 
-    package static func apiServer(of source: KubernetesSource) -> APIServer {
-        let client = SourceClient(trusting: source.authorities)
-        return APIServer(source, variable: { getenv($0).map { String(cString: $0) } }) { asked throws(APIFailure) in
-            guard let address = WebAddress(asked.url) else { throw APIFailure("has an invalid URL") }
+    package static func apiServer(of source: KubernetesSource) -> KubernetesClient {
+        let client = ConfigurationSourceClient(trusting: source.authorities)
+        return KubernetesClient(source, variable: { getenv($0).map { String(cString: $0) } }) { asked throws(APIFailure) in
+            guard let address = HTTPURL(asked.url) else { throw APIFailure("has an invalid URL") }
             let request = HTTPClient.Request(
                 method: asked.method,
                 address,

@@ -1,24 +1,24 @@
 import ApusConfiguration
 
 /// The node's effective configuration: the file merged with fragments from containers and Kubernetes.
-struct JoinedConfiguration: Sendable {
+struct MergedConfiguration: Sendable {
     /// The configuration from the file alone.
     private(set) var file: Configuration
     private(set) var whole: Configuration
     /// The errors in dynamic sources.
-    private(set) var faults: [PartFault] = []
+    private(set) var faults: [FragmentError] = []
     /// The configuration from containers, or nil until the engine has responded.
     private var containers: SourceState?
     /// The engine that `containers` came from.
     private var source: DockerSource?
     /// The configuration from Ingresses, or nil until they are loaded.
     private var ingresses: SourceState?
-    private var merger: PartMerger
+    private var merger: FragmentMerger
 
     /// Merges a file with the containers of the engine that it configures.
     init(_ file: Configuration, _ containers: SourceState?) {
         (self.file, self.whole, self.containers, self.source) = (file, file, containers, file.docker)
-        self.merger = PartMerger(host: file.cluster == nil ? nil : file.node.host ?? Node.hostName())
+        self.merger = FragmentMerger(host: file.cluster == nil ? nil : file.node.host ?? Node.hostName())
         self.join()
     }
 
@@ -50,16 +50,16 @@ struct JoinedConfiguration: Sendable {
     private mutating func join() {
         let containers = self.file.docker == self.source ? self.containers : nil
         (self.whole, self.faults) = self.merger.join(
-            containers?.parts ?? PartTable(),
-            self.ingresses?.parts ?? PartTable(),
+            containers?.parts ?? FragmentTable(),
+            self.ingresses?.parts ?? FragmentTable(),
             to: self.file,
             checkRegex: Node.validateRegularExpression,
             checkFile: { Node.validateFile($0, isStrict: false) }
         )
-        let own = [(PartSource.docker, containers), (.kubernetes, self.ingresses)]
+        let own = [(FragmentSource.docker, containers), (.kubernetes, self.ingresses)]
         // Only the first errors are shown, so start with unavailable sources, which explain many others.
         let troubles = own.compactMap { source, state in
-            state?.trouble.map { PartFault(origin: source.rawValue, path: "", message: $0, isWarning: true) }
+            state?.trouble.map { FragmentError(origin: source.rawValue, path: "", message: $0, isWarning: true) }
         }
         self.faults = troubles + self.faults + own.flatMap { $0.1?.faults ?? [] }
     }

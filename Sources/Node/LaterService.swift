@@ -1,7 +1,7 @@
 import ServiceLifecycle
 
 /// Delays the start of a service until a precondition is met.
-struct LaterService: Service {
+struct DeferredService: Service {
     let service: any Service
     /// Returns when the service may start, or throws a startup error.
     let begin: @Sendable () async throws -> Void

@@ -6,7 +6,7 @@ import NIOConcurrencyHelpers
 import NIOCore
 
 /// Fetches lists of backends from URLs.
-final class ListClient: Sendable {
+final class RemoteListClient: Sendable {
     /// The capacity of the LRU cache of clients.
     private static let clientMax = 64
 
@@ -21,8 +21,8 @@ final class ListClient: Sendable {
     }
 
     /// Sends a request for a list.
-    func fetch(_ list: Pool.RemoteList, _ fields: [(name: String, value: String)]) async -> ListAnswer {
-        guard let address = WebAddress(list.url) else { return .failed(reason: "is not an http or https URL") }
+    func fetch(_ list: Pool.RemoteList, _ fields: [(name: String, value: String)]) async -> ListFetchResult {
+        guard let address = HTTPURL(list.url) else { return .failed(reason: "is not an http or https URL") }
         let client: HTTPClient
         do {
             client = try self.client(by: list.tls)

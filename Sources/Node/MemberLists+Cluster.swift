@@ -5,22 +5,22 @@ import Cryptography
 import Discovery
 import Gossip
 
-extension MemberLists {
+extension PeerListQueries {
     /// Creates lookups that query the other cluster members.
     init(of cluster: ClusterService) {
         self.init(
             addresses: { host in
-                guard let list = await cluster.find(NameList.Question(.addresses, of: host)) else { return nil }
+                guard let list = await cluster.find(PeerLookupResult.Question(.addresses, of: host)) else { return nil }
                 return AgedList(list.addresses.compactMap { ScopedAddress(bytes: $0) }, since: list.age)
             },
             services: { name in
-                guard let list = await cluster.find(NameList.Question(.services, of: name)) else { return nil }
+                guard let list = await cluster.find(PeerLookupResult.Question(.services, of: name)) else { return nil }
                 return AgedList(list.services.compactMap { ServiceRecord($0) }, since: list.age)
             },
             backends: { place in
-                let question = NameList.Question(.backends, of: place.question)
+                let question = PeerLookupResult.Question(.backends, of: place.question)
                 guard let found = await cluster.find(question) else { return nil }
-                let list = try? ListedBackend.list(bytes: found.text, file: place.name, sizeMax: found.text.count)
+                let list = try? BackendListEntry.list(bytes: found.text, file: place.name, sizeMax: found.text.count)
                 return AgedList(list ?? [], since: found.age)
             }
         )
@@ -29,19 +29,19 @@ extension MemberLists {
 
 extension Discovery {
     /// Handles another member's query for the addresses, records or backends of a name.
-    func list(for question: NameList.Question) -> NameList? {
+    func list(for question: PeerLookupResult.Question) -> PeerLookupResult? {
         switch question.kind {
-        case .addresses: self.addresses(of: question.name).map { NameList(age: $0.age, addresses: $0.values.shared) }
+        case .addresses: self.addresses(of: question.name).map { PeerLookupResult(age: $0.age, addresses: $0.values.shared) }
         case .services:
-            self.services(of: question.name).map { NameList(age: $0.age, services: $0.values.map { .init($0) }) }
+            self.services(of: question.name).map { PeerLookupResult(age: $0.age, services: $0.values.map { .init($0) }) }
         case .backends:
             self.backends { $0.question == question.name }
-                .map { NameList(age: $0.age, text: ListedBackend.text(of: $0.values)) }
+                .map { PeerLookupResult(age: $0.age, text: BackendListEntry.text(of: $0.values)) }
         }
     }
 }
 
-extension RemotePlace {
+extension RemoteListKey {
     /// The list's name in cluster queries.
     ///
     /// It is a hash, because a URL may exceed the name length limit.
@@ -65,7 +65,7 @@ extension [ScopedAddress] {
 }
 
 extension ServiceRecord {
-    fileprivate init?(_ service: NameList.Service) {
+    fileprivate init?(_ service: PeerLookupResult.Service) {
         guard service.port > 0 else { return nil }
         self.init(
             target: service.target,
@@ -77,7 +77,7 @@ extension ServiceRecord {
     }
 }
 
-extension NameList.Service {
+extension PeerLookupResult.Service {
     fileprivate init(_ record: ServiceRecord) {
         self.init(
             target: record.target,

@@ -44,8 +44,8 @@ extension ClusterStatus {
     }
 }
 
-extension ClusterStatus.Trouble {
-    fileprivate init(_ trouble: ClusterReport.Trouble) {
+extension ClusterStatus.PeerProblem {
+    fileprivate init(_ trouble: ClusterReport.Problem) {
         self.init(name: trouble.name, trouble: trouble.kind, text: trouble.text)
     }
 }

@@ -285,17 +285,17 @@ enum Metrics {
             $0.isAlone ? 1 : 0
         },
         .gauge("apus_cluster_missing_seeds", "Seeds that are not in the cluster, by reason.", by: "reason") {
-            Metrics.count($0.missingSeeds, of: ClusterReport.Trouble.ofSeeds)
+            Metrics.count($0.missingSeeds, of: ClusterReport.Problem.ofSeeds)
         },
         .gauge(
             "apus_cluster_blocked_members",
             "Live members to which some of this node's traffic is blocked, by reason.",
             by: "reason"
-        ) { Metrics.count($0.blockedMembers, of: ClusterReport.Trouble.ofMembers) },
+        ) { Metrics.count($0.blockedMembers, of: ClusterReport.Problem.ofMembers) },
     ]
 
     /// Counts problems by kind, including kinds with a count of 0.
-    private static func count(_ troubles: [ClusterReport.Trouble], of kinds: [String]) -> [String: Int] {
+    private static func count(_ troubles: [ClusterReport.Problem], of kinds: [String]) -> [String: Int] {
         Dictionary(kinds.map { ($0, 0) } + troubles.map { ($0.kind, 1) }, uniquingKeysWith: +)
     }
 

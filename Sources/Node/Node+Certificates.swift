@@ -12,19 +12,19 @@ import ServiceLifecycle
 extension Node {
     /// Creates the ACME certificate manager, which shares certificates only if cluster traffic is encrypted.
     static func makeCertificates(
-        _ part: ClusterPart,
+        _ part: ClusterContext,
         _ proxy: ProxyServer,
         _ readiness: Readiness,
         _ lookup: any NameLookup,
         _ eventLoop: any EventLoop
-    ) -> CertificateKeeper {
+    ) -> CertificateManager {
         let logger = part.logger
         let security = part.configuration.cluster?.security
         if case .insecure? = security, part.configuration.certificates != nil {
             logger.error("an insecure cluster does not share private keys, so this node orders its own certificates")
         }
         let isShared = if case .keyFile? = security { true } else { false }
-        return CertificateKeeper(
+        return CertificateManager(
             name: part.name,
             isShared: isShared,
             folder: part.configuration.node.stateDirectory,
@@ -38,7 +38,7 @@ extension Node {
     }
 
     /// Forces the renewal of a name's certificate.
-    static func renew(_ name: String, _ certificates: CertificateKeeper) async -> CommandOutcome {
+    static func renew(_ name: String, _ certificates: CertificateManager) async -> CommandOutcome {
         await certificates.renew(name)
             ? .done : .missing("no certificate is ordered for \(name.prefix(253)); apus certificates lists the names")
     }
@@ -53,8 +53,8 @@ struct CertificateService: Service {
     /// The interval for checking the configuration and the certificate files, which take precedence over ACME.
     private static let interval = Duration.seconds(1)
 
-    let keeper: CertificateKeeper
-    let reload: Reload
+    let keeper: CertificateManager
+    let reload: ConfigurationReloader
 
     func run() async throws {
         await cancelWhenGracefulShutdown {

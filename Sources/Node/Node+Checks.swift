@@ -22,17 +22,17 @@ extension Node {
         switch file {
         case .sharedKeys(let path): Self.problems(ofKeys: path)
         case .clusterKeys(let path): Self.problems(ofClusterKeys: path)
-        case .adminTokens(let path): OperatorPart.problems(ofTokens: path)
+        case .adminTokens(let path): AdminServerFactory.problems(ofTokens: path)
         case .accountKey(let path): CertificateOrder.problems(ofKey: path)
         case .backends(let path): Self.problems(ofBackends: path, isStrict: isStrict)
-        case .users, .tokenKeys, .passwordHash: AccessFileCheck.problems(of: file)
-        case .addresses(let path): AddressList.problems(ofFile: path)
-        case .page(let path): PageFault.problems(ofPage: path)
-        case .folder(let path): ServedFolder.problems(of: path)
+        case .users, .tokenKeys, .passwordHash: AuthFileValidator.problems(of: file)
+        case .addresses(let path): IPBlocklist.problems(ofFile: path)
+        case .page(let path): ErrorPageLoadError.problems(ofPage: path)
+        case .folder(let path): StaticFileServer.problems(of: path)
         case .map(let path, let kind, let ignoresCase):
             MapTable.problems(of: path, kind, ignoresCase: ignoresCase)
         case .certificate, .key, .authorities, .revocations, .suppliedCertificate, .suppliedTrust:
-            TLSFileCheck.problems(of: file, isStrict: isStrict)
+            TLSFileValidator.problems(of: file, isStrict: isStrict)
         }
     }
 }

@@ -14,7 +14,7 @@ import ServiceLifecycle
 
 extension Node {
     /// The node's identity, configuration and shared dependencies, from which its cluster services are built.
-    struct ClusterPart {
+    struct ClusterContext {
         var configuration: Configuration
         var name: String
         /// The node's instance number on its host.
@@ -24,12 +24,12 @@ extension Node {
         ///
         /// Nil if Kubernetes is not configured.
         let ingresses: IngressController?
-        let questions: MemberQuestions
+        let questions: MemberRPC
 
         init(configuration: Configuration, name: String, instance: Int?, logger: Logger) {
             (self.configuration, self.name, self.instance, self.logger) = (configuration, name, instance, logger)
             self.ingresses = Node.ingressController(for: configuration)
-            self.questions = MemberQuestions(node: name, hasKey: configuration.sharesSecrets)
+            self.questions = MemberRPC(node: name, hasKey: configuration.sharesSecrets)
         }
     }
 
@@ -49,18 +49,18 @@ extension Node {
     /// - Returns: The service, not yet running.
     /// - Throws: If an address or the key file is invalid.
     static func makeCluster(
-        _ part: ClusterPart,
+        _ part: ClusterContext,
         proxy: ProxyServer,
         discovery: Discovery,
         readiness: Readiness,
-        observer: Observer,
-        certificates: CertificateKeeper,
-        review: DecisionReview,
+        observer: StatisticsSampler,
+        certificates: CertificateManager,
+        review: OverrideCleanupService,
         eventLoop: any EventLoop
     ) throws -> ClusterService {
         let section = part.configuration.cluster?.forInstance(part.instance)
         var hooks = ClusterHooks()
-        let additions = PoolAdditions { discovery.apply($0) }
+        let additions = BackendListOverrideCache { discovery.apply($0) }
         let (dataPlane, quic, questions) = (proxy.cluster, proxy.quic, part.questions)
         if section == nil {
             hooks.onView = { view in
@@ -107,14 +107,14 @@ extension Node {
         )
         review.use(cluster)
         guard section != nil else { return cluster }
-        discovery.apply(MemberLists(of: cluster))
+        discovery.apply(PeerListQueries(of: cluster))
         certificates.share(with: cluster)
         questions.use(cluster)
         return cluster
     }
 
     private static func clusterSettings(
-        _ part: ClusterPart,
+        _ part: ClusterContext,
         _ section: Configuration.Cluster?
     ) throws -> ClusterSettings {
         var settings = ClusterSettings(
@@ -139,13 +139,13 @@ extension Node {
     }
 
     /// Creates the service that publishes the node's readiness to the cluster.
-    static func factsService(_ part: ClusterPart, _ cluster: ClusterService, _ readiness: Readiness) -> any Service {
-        FactsService(cluster: cluster, readiness: readiness, facts: self.facts(part))
+    static func factsService(_ part: ClusterContext, _ cluster: ClusterService, _ readiness: Readiness) -> any Service {
+        ReadinessPublisher(cluster: cluster, readiness: readiness, facts: self.facts(part))
     }
 
     /// The metadata that the node advertises before it is ready.
-    static func facts(_ part: ClusterPart) -> NodeFacts {
-        NodeFacts(
+    static func facts(_ part: ClusterContext) -> MemberMetadata {
+        MemberMetadata(
             host: part.configuration.node.host ?? self.hostName(),
             instance: UInt16(clamping: part.instance ?? 0),
             zone: part.configuration.node.zone ?? "",
@@ -176,7 +176,7 @@ extension Configuration.Cluster.Security {
     }
 }
 
-extension CertificateKeeper {
+extension CertificateManager {
     fileprivate func apply(_ view: ClusterView) {
         guard self.isShared else { return }
         let others = view.living.filter { member in

@@ -23,20 +23,20 @@ extension Node {
     }
 }
 
-extension PathsReport {
+extension ConnectivityReport {
     /// Converts the result of a connectivity check to its admin API form.
-    init(_ findings: PathFindings) {
+    init(_ findings: ConnectivitySurveyResult) {
         self.init(
             members: findings.members.map { member in
                 Member(
                     name: member.name,
                     address: member.addressText,
                     living: member.isLiving,
-                    answer: Answer(rawValue: member.answer.rawValue) ?? .silent
+                    answer: ResponseStatus(rawValue: member.answer.rawValue) ?? .silent
                 )
             },
             passing: findings.passing,
-            faults: findings.faults.map { Fault(from: $0.from, to: $0.to, udp: $0.udp, tcp: $0.tcp) }
+            faults: findings.faults.map { FailedPath(from: $0.from, to: $0.to, udp: $0.udp, tcp: $0.tcp) }
         )
     }
 }

@@ -13,22 +13,22 @@ import Statistics
 extension Node {
     /// Creates the handlers through which admin endpoints get reports and execute commands.
     static func sources(
-        _ part: ClusterPart,
-        _ parts: NodeParts,
+        _ part: ClusterContext,
+        _ parts: NodeComponents,
         _ discovery: Discovery,
-        _ observer: Observer,
-        _ certificates: CertificateKeeper,
+        _ observer: StatisticsSampler,
+        _ certificates: CertificateManager,
         decisions: ClusterService
-    ) -> ControlSources {
+    ) -> AdminHandlers {
         let (proxy, reload, readiness) = (parts.proxy, parts.reload, parts.readiness)
         let cluster = part.configuration.cluster == nil ? nil : decisions
         let (name, instance, started) = (part.name, part.instance, ContinuousClock.now)
-        let listed = ListedBackends(cluster: decisions, discovery: discovery, reload: reload)
-        let desk = DecisionDesk(cluster: decisions, discovery: discovery)
-        let asked = Observer.Asked(name: name, cluster: cluster) { inFlight in
+        let listed = BackendListAdmin(cluster: decisions, discovery: discovery, reload: reload)
+        let desk = OverrideAdmin(cluster: decisions, discovery: discovery)
+        let asked = StatisticsSampler.LocalNode(name: name, cluster: cluster) { inFlight in
             .alone(name: name, instance: instance, readiness: readiness, inFlight: inFlight)
         }
-        return ControlSources(
+        return AdminHandlers(
             status: {
                 StatusReport(
                     name: name,
@@ -52,7 +52,7 @@ extension Node {
             override: { await Self.decide($0, proxy: proxy, discovery: discovery, cluster: decisions) },
             nodeDrain: { Self.drain($0, readiness) },
             forgetMember: { await Self.forget($0, cluster: cluster) },
-            checkMembers: { await cluster?.surveyPaths().map { PathsReport($0) } },
+            checkMembers: { await cluster?.surveyPaths().map { ConnectivityReport($0) } },
             additions: { await listed.report() },
             list: { await listed.carryOut($0) },
             decisions: { await desk.report() },
@@ -179,7 +179,7 @@ extension MemberReport {
 }
 
 extension PoolReport.Source {
-    fileprivate init(_ source: SourceReport) {
+    fileprivate init(_ source: DiscoverySourceStatus) {
         self.init()
         self.kind = source.kind.rawValue
         self.name = source.name

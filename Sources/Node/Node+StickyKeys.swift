@@ -9,7 +9,7 @@ import Proxy
 
 extension Node {
     /// Returns the source of sticky cookie keys: a pool's `key_file`, or else the node's keys.
-    static func stickyKeys(beside shared: @escaping QUICShared.KeySource) -> StickyKeys {
+    static func stickyKeys(beside shared: @escaping QUICSharedState.KeySource) -> StickyKeyLoader {
         { configuration in
             var keys: [String: KeyRing] = [:]
             for pool in configuration.pools {
@@ -24,7 +24,7 @@ extension Node {
     ///
     /// They come from the cluster's key file, or else from a file generated in the state directory so that they survive
     /// a restart. Instances that share the directory share the file.
-    static func sharedKeys(logger: Logger) -> QUICShared.KeySource {
+    static func sharedKeys(logger: Logger) -> QUICSharedState.KeySource {
         let made = NIOLockedValueBox<KeyRing?>(nil)
         return { configuration in
             if case .keyFile(let path)? = configuration.cluster?.security { return try KeyFile.read(at: path) }

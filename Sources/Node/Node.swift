@@ -21,15 +21,15 @@ package final class Node: Sendable {
     private let proxy: ProxyServer
     private let discovery: Discovery
     private let readiness: Readiness
-    private let reload: Reload
-    private let observer: Observer
-    private let certificates: CertificateKeeper
+    private let reload: ConfigurationReloader
+    private let observer: StatisticsSampler
+    private let certificates: CertificateManager
     private let clusterServices: [any Service]
     /// The cluster service, which is a cluster of one if the configuration has no `cluster` section.
     private let cluster: ClusterService
-    private let review: DecisionReview
+    private let review: OverrideCleanupService
     private let endpoints: [any Service]
-    private let common: CommonWork
+    private let common: SharedServices
     private let containers: ContainerService
     private let ingresses: IngressService?
     private let admin: AdminServer?
@@ -57,26 +57,26 @@ package final class Node: Sendable {
         adding first: SourceState? = nil,
         watching containers: @escaping ContainerSource = Node.noContainers,
         sharing shared: SharedConfiguration? = nil,
-        reading load: @escaping @Sendable () throws(BadConfiguration) -> Configuration = Node.noFile
+        reading load: @escaping @Sendable () throws(InvalidConfigurationError) -> Configuration = Node.noFile
     ) throws {
         self.name = Self.name(configuration.node.name, instance: instance)
         let logger = logger.naming(node: self.name)
         let inherited = try InheritedSockets.take()
-        let joined = JoinedConfiguration(configuration.using(inherited), first)
+        let joined = MergedConfiguration(configuration.using(inherited), first)
         let configuration = joined.whole
         Self.warn(ofUnused: inherited, by: configuration, logger: logger)
         let controlGroup = MultiThreadedEventLoopGroup(numberOfThreads: 1)
         let controlLoop = controlGroup.next()
         (self.logger, self.controlGroup) = (logger, controlGroup)
-        let lists = ListClient(on: controlLoop, logger: logger)
+        let lists = RemoteListClient(on: controlLoop, logger: logger)
         let lookup = lookup ?? Resolver(configuration.resolver)
         let discovery = Discovery(lookup: lookup, fetching: { await lists.fetch($0, $1) }, logger: logger)
         let proxy = try Self.makeProxy(configuration, discovery, self.name, controlLoop, inherited, logger: logger)
-        let part = ClusterPart(configuration: configuration, name: self.name, instance: instance, logger: logger)
+        let part = ClusterContext(configuration: configuration, name: self.name, instance: instance, logger: logger)
         let readiness = Readiness(proxy: proxy, part) { discovery.unreadLists }
-        let observer = Observer(of: proxy)
+        let observer = StatisticsSampler(of: proxy)
         (self.discovery, self.proxy, self.readiness, self.observer) = (discovery, proxy, readiness, observer)
-        self.review = DecisionReview(discovery: discovery, logger: logger)
+        self.review = OverrideCleanupService(discovery: discovery, logger: logger)
         self.certificates = Self.makeCertificates(part, proxy, readiness, lookup, controlLoop)
         self.cluster = try Self.makeCluster(
             part,
@@ -90,27 +90,27 @@ package final class Node: Sendable {
         )
         let cluster = configuration.cluster == nil ? nil : self.cluster
         self.clusterServices = cluster.map { [$0, Self.factsService(part, $0, readiness)] } ?? []
-        let operators = try OperatorPart(configuration, instance: instance)
-        self.reload = Reload(
+        let operators = try AdminServerFactory(configuration, instance: instance)
+        self.reload = ConfigurationReloader(
             of: proxy,
             discovery: discovery,
             readiness: readiness,
             configuration: joined,
             faults: observer.faults,
             logger: logger,
-            load: { () throws(BadConfiguration) in try load().using(inherited) }
+            load: { () throws(InvalidConfigurationError) in try load().using(inherited) }
         ) { try operators.readTokens(after: cluster?.readKeysToUse()) }
         self.containers = ContainerService(source: containers, reload: self.reload)
         self.ingresses = IngressService(part, reload: self.reload, discovery: discovery, cluster: cluster)
-        let check = shared.map { HostCheck(load: $0.load, inherited: inherited, lookup: lookup) }
-        let parts = NodeParts(
+        let check = shared.map { RolloutValidator(load: $0.load, inherited: inherited, lookup: lookup) }
+        let parts = NodeComponents(
             configuration: shared,
             check: check,
             proxy: proxy,
             reload: self.reload,
             readiness: readiness
         )
-        self.common = CommonWork(part, parts, lists: lists)
+        self.common = SharedServices(part, parts, lists: lists)
         let own = Self.sources(part, parts, discovery, observer, self.certificates, decisions: self.cluster)
         let sources = self.common.extend(own)
         (self.admin, self.metrics) = operators.servers(sources, controlGroup, logger)
@@ -135,7 +135,7 @@ package final class Node: Sendable {
             logger: logger,
             inherited: inherited,
             stickyKeys: self.stickyKeys(beside: keys),
-            quic: QUICShared(node: name, host: configuration.node.host ?? self.hostName(), keys: keys),
+            quic: QUICSharedState(node: name, host: configuration.node.host ?? self.hostName(), keys: keys),
             version: BuildInfo.version,
             failedToConnect: { discovery.failedToConnect(pool: $0, backend: $1) },
             seed: UInt64.random(in: .min ... .max)
@@ -143,8 +143,8 @@ package final class Node: Sendable {
     }
 
     /// The default loader, which fails because there is no file to reload.
-    @Sendable package static func noFile() throws(BadConfiguration) -> Configuration {
-        throw BadConfiguration(["error: this node has no configuration file"])
+    @Sendable package static func noFile() throws(InvalidConfigurationError) -> Configuration {
+        throw InvalidConfigurationError(["error: this node has no configuration file"])
     }
 
     /// Runs until the drain after SIGTERM or SIGINT completes, or until a service fails.
@@ -168,9 +168,9 @@ package final class Node: Sendable {
         if handlesSignals { await SecondInterrupt.watch() }
         // Services shut down in reverse order, so the endpoints stay up until the data plane is drained.
         let signals: [any Service] =
-            handlesSignals ? [HangUpService(reload: self.reload), LogRotationService(proxy: self.proxy)] : []
+            handlesSignals ? [ReloadSignalService(reload: self.reload), LogRotationService(proxy: self.proxy)] : []
         let clusterServices = self.clusterServices.map { service in
-            LaterService(service: service) { try await self.untilEndpointsBound() }
+            DeferredService(service: service) { try await self.untilEndpointsBound() }
         }
         // Pods keep changing while the data plane drains.
         let ingresses: [any Service] = self.ingresses.map { [$0] } ?? []
@@ -217,7 +217,7 @@ package final class Node: Sendable {
             _ = try await self.health?.boundAddress
             _ = try await self.admin?.boundAddress
             _ = try await self.metrics?.boundAddress
-        } catch let error as ControlError where error.reason == .stopped {
+        } catch let error as ControlServerError where error.reason == .stopped {
             // The node is shutting down, on request or because another endpoint failed.
             try Task.checkCancellation()
         }
@@ -270,13 +270,13 @@ package final class Node: Sendable {
         _ health: Configuration.Health?,
         _ inherited: [InheritedSocket],
         _ readiness: Readiness,
-        _ sources: ControlSources,
+        _ sources: AdminHandlers,
         _ group: any EventLoopGroup,
         _ logger: Logger
     ) throws -> HealthServer? {
         guard let health else { return nil }
         let sockets = inherited.filter { $0.kind == .stream && $0.name == health.socket }.map(\.descriptor)
-        guard !sockets.isEmpty || health.address != nil else { throw NoHealthSocket(name: health.socket ?? "") }
+        guard !sockets.isEmpty || health.address != nil else { throw MissingHealthSocketError(name: health.socket ?? "") }
         return HealthServer(
             endpoint: health.address ?? .ip("0.0.0.0", port: 0),
             inherited: sockets,
@@ -327,7 +327,7 @@ extension Endpoint {
 }
 
 /// Thrown if systemd did not pass the configured health socket and there is no fallback address.
-struct NoHealthSocket: Error, CustomStringConvertible {
+struct MissingHealthSocketError: Error, CustomStringConvertible {
     var name: String
 
     var description: String {

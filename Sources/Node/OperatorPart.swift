@@ -5,7 +5,7 @@ import Logging
 import NIOCore
 
 /// Builds the admin and metrics servers from the configuration, and holds their tokens.
-struct OperatorPart {
+struct AdminServerFactory {
     private let configuration: Configuration
     private let instance: Int?
     /// nil if no token is needed.
@@ -36,14 +36,14 @@ struct OperatorPart {
     ///
     /// Each is nil if it has no address.
     func servers(
-        _ sources: ControlSources,
+        _ sources: AdminHandlers,
         _ group: any EventLoopGroup,
         _ logger: Logger
     ) -> (admin: AdminServer?, metrics: MetricsServer?) {
         (self.admin(sources, group, logger), self.metrics(sources, group, logger))
     }
 
-    private func admin(_ sources: ControlSources, _ group: any EventLoopGroup, _ logger: Logger) -> AdminServer? {
+    private func admin(_ sources: AdminHandlers, _ group: any EventLoopGroup, _ logger: Logger) -> AdminServer? {
         guard let endpoint = self.configuration.admin else { return nil }
         var access = self.configuration.adminAccess
         access.otherAddresses = access.otherAddresses.map { $0.forInstance(self.instance) }
@@ -58,7 +58,7 @@ struct OperatorPart {
         )
     }
 
-    private func metrics(_ sources: ControlSources, _ group: any EventLoopGroup, _ logger: Logger) -> MetricsServer? {
+    private func metrics(_ sources: AdminHandlers, _ group: any EventLoopGroup, _ logger: Logger) -> MetricsServer? {
         self.configuration.metrics.map {
             MetricsServer(endpoint: $0.forInstance(self.instance), sources: sources, group: group, logger: logger)
         }

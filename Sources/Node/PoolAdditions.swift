@@ -3,10 +3,10 @@ import Gossip
 import Synchronization
 
 /// Forwards operators' backend additions and removals to service discovery.
-final class PoolAdditions: Sendable {
+final class BackendListOverrideCache: Sendable {
     /// A pool's parsed changes and the overrides they came from.
     private struct Entry {
-        var decisions: [Decision]
+        var decisions: [BackendOverride]
         var additions: [BackendAddition]
     }
 
@@ -21,7 +21,7 @@ final class PoolAdditions: Sendable {
     /// Applies the active overrides, which must be sorted by pool.
     ///
     /// Only changed pools are parsed again, because the others may have thousands of addresses.
-    func apply(_ decisions: [Decision]) {
+    func apply(_ decisions: [BackendOverride]) {
         let additions: [String: [BackendAddition]]? = self.entries.withLock { entries in
             var next: [String: Entry] = [:]
             var rest = decisions.filter { $0.kind == .addition }[...]
@@ -49,10 +49,10 @@ extension BackendAddition {
     /// Converts a presence override.
     ///
     /// Returns nil for an address format from a newer release.
-    fileprivate init?(_ decision: Decision) {
+    fileprivate init?(_ decision: BackendOverride) {
         guard let address = try? Endpoint.ofBackend(decision.subject.backend), let value = decision.value else {
             return nil
         }
-        self.init(address: address, change: value == Decision.removed ? .removed : .added(weight: Int(value)))
+        self.init(address: address, change: value == BackendOverride.removed ? .removed : .added(weight: Int(value)))
     }
 }

@@ -32,7 +32,7 @@ struct ProxyService: Service {
     let untilBound: @Sendable () async throws -> Void
     let proxy: ProxyServer
     let readiness: Readiness
-    let reload: Reload
+    let reload: ConfigurationReloader
     let discovery: Discovery
     let name: String
     let logger: Logger
@@ -42,7 +42,7 @@ struct ProxyService: Service {
         await self.reload.findBackends()
         await self.proxy.start()
         self.readiness.listenersBound()
-        let memory = IdleMemory()
+        let memory = HeapTrimmer()
         try await withThrowingTaskGroup(of: Void.self) { group in
             group.addTask { try await self.serve() }
             group.addTask { await self.every(Self.beatInterval) { await self.beat() } }
@@ -52,7 +52,7 @@ struct ProxyService: Service {
             group.addTask { await self.every(Self.spanInterval) { self.proxy.exportSpans() } }
             group.addTask { await self.discovery.run { await self.reload.changeBackends() } }
             group.addTask { await self.every(Self.roomInterval) { await self.proxy.reviewRoom() } }
-            group.addTask { await self.every(IdleMemory.interval) { await memory.look() } }
+            group.addTask { await self.every(HeapTrimmer.interval) { await memory.look() } }
             group.addTask { await self.every(Self.certificateInterval) { await self.proxy.refreshCertificates() } }
             group.addTask { await self.every(Self.certificateInterval) { await self.proxy.refreshAccess() } }
             group.addTask { await self.every(Self.certificateInterval) { await self.proxy.refreshMaps() } }

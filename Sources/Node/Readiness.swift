@@ -56,7 +56,7 @@ final class Readiness: Sendable {
     ///   - proxy: The data plane.
     ///   - part: Determines whether to wait for the cluster's state and for Kubernetes objects.
     ///   - unreadLists: Returns the backend lists that were never loaded, or nil if no pool uses any.
-    init(proxy: ProxyServer, _ part: Node.ClusterPart, unreadLists: @escaping @Sendable () -> [String]?) {
+    init(proxy: ProxyServer, _ part: Node.ClusterContext, unreadLists: @escaping @Sendable () -> [String]?) {
         self.ingresses = part.ingresses
         self.proxy = proxy
         self.joinTimeout = part.configuration.cluster?.joinTimeout

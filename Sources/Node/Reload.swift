@@ -10,7 +10,7 @@ import Statistics
 import Systemd
 
 /// Applies a new configuration to the running node atomically.
-final class Reload: Sendable {
+final class ConfigurationReloader: Sendable {
     /// The maximum number of errors logged for a rejected configuration.
     private static let loggedMax = 100
     /// A dedicated thread for parsing, so that a large configuration does not stall threads that serve requests.
@@ -24,15 +24,15 @@ final class Reload: Sendable {
     private let discovery: Discovery
     private let readiness: Readiness
     private let logger: Logger
-    private let load: @Sendable () throws(BadConfiguration) -> Configuration
+    private let load: @Sendable () throws(InvalidConfigurationError) -> Configuration
     private let readKeys: @Sendable () throws -> @Sendable () -> Void
-    private let present: NIOLockedValueBox<JoinedConfiguration>
+    private let present: NIOLockedValueBox<MergedConfiguration>
     /// The errors of dynamic sources, shared with the reports.
-    private let faults: NIOLockedValueBox<[OriginFault]>
-    private let unused = NIOLockedValueBox<UnusedContainers?>(nil)
+    private let faults: NIOLockedValueBox<[OriginDiagnostic]>
+    private let unused = NIOLockedValueBox<PendingContainerUpdate?>(nil)
     /// The reason each source's last change was rejected.
-    private let refusals = NIOLockedValueBox<[PartSource: String]>([:])
-    private let line = SingleFile()
+    private let refusals = NIOLockedValueBox<[FragmentSource: String]>([:])
+    private let line = AsyncSerialQueue()
 
     /// Creates a reloader.
     ///
@@ -42,10 +42,10 @@ final class Reload: Sendable {
         of proxy: ProxyServer,
         discovery: Discovery,
         readiness: Readiness,
-        configuration: JoinedConfiguration,
-        faults: NIOLockedValueBox<[OriginFault]>,
+        configuration: MergedConfiguration,
+        faults: NIOLockedValueBox<[OriginDiagnostic]>,
         logger: Logger,
-        load: @escaping @Sendable () throws(BadConfiguration) -> Configuration,
+        load: @escaping @Sendable () throws(InvalidConfigurationError) -> Configuration,
         readKeys: @escaping @Sendable () throws -> @Sendable () -> Void
     ) {
         self.proxy = proxy
@@ -63,7 +63,7 @@ final class Reload: Sendable {
     var drain: Configuration.Drain { self.present.withLockedValue { $0.file.drain } }
 
     /// The active ACME settings.
-    var certificates: Certificates? { self.present.withLockedValue { $0.file.certificates } }
+    var certificates: ACMESettings? { self.present.withLockedValue { $0.file.certificates } }
 
     /// The active Docker source, if any.
     var docker: DockerSource? { self.present.withLockedValue { $0.file.docker } }
@@ -75,7 +75,7 @@ final class Reload: Sendable {
     var whole: Configuration { self.present.withLockedValue { $0.whole } }
 
     /// All errors of dynamic sources.
-    var allFaults: [PartFault] { self.present.withLockedValue { $0.faults } }
+    var allFaults: [FragmentError] { self.present.withLockedValue { $0.faults } }
 
     /// Reloads the configuration.
     ///
@@ -108,7 +108,7 @@ final class Reload: Sendable {
                 self.logger.notice("reloaded")
                 outcome = .applied
             }
-        } catch let bad as BadConfiguration {
+        } catch let bad as InvalidConfigurationError {
             outcome = .refused(bad.lines)
             self.report(bad.lines)
         } catch {
@@ -116,7 +116,7 @@ final class Reload: Sendable {
             self.report(["\(error)"])
         }
         // Runs on both success and failure.
-        CheckedMaps.shared.forget()
+        ValidatedMapCache.shared.forget()
         ServiceManager.ready(status: "the last reload \(outcome.summary)")
         return outcome
     }
@@ -150,7 +150,7 @@ final class Reload: Sendable {
         let configuration = next.file
         let fixed = Self.fixedKeys(from: present.file, to: configuration)
         guard fixed.isEmpty else {
-            throw BadConfiguration(fixed.map { "error: \($0): cannot change in a running node; restart it" })
+            throw InvalidConfigurationError(fixed.map { "error: \($0): cannot change in a running node; restart it" })
         }
         let useKeys = try self.readKeys()
         let useAccessLog = try await self.proxy.openAccessLog(for: configuration)
@@ -164,7 +164,7 @@ final class Reload: Sendable {
     /// Switches the data plane to a configuration.
     ///
     /// Returns an error if everything except a listener was applied.
-    private func serve(_ next: JoinedConfiguration, cause: ReloadCause) async throws -> (any Error)? {
+    private func serve(_ next: MergedConfiguration, cause: ReloadCause) async throws -> (any Error)? {
         var failure: (any Error)?
         do {
             try await self.proxy.reload(await self.discovery.apply(next.whole), cause: cause)
@@ -179,7 +179,7 @@ final class Reload: Sendable {
         return failure
     }
 
-    private func keep(_ next: JoinedConfiguration) {
+    private func keep(_ next: MergedConfiguration) {
         let known = self.present.withLockedValue { present in
             defer { present = next }
             return present.faults
@@ -204,12 +204,12 @@ final class Reload: Sendable {
 // MARK: Dynamic sources
 
 /// A container update that could not be applied.
-private struct UnusedContainers {
+private struct PendingContainerUpdate {
     var state: SourceState
     var source: DockerSource
 }
 
-extension Reload {
+extension ConfigurationReloader {
     /// Replaces the configuration from containers without reading the file.
     func use(_ containers: SourceState, of source: DockerSource) async {
         await self.readiness.untilStartToldOrEnding()
@@ -238,15 +238,15 @@ extension Reload {
 
     private func useAlone(_ containers: SourceState, of source: DockerSource) async {
         let isUsed = await self.useAlone(.docker) { $0.with(containers, of: source) }
-        self.unused.withLockedValue { $0 = isUsed ? nil : UnusedContainers(state: containers, source: source) }
+        self.unused.withLockedValue { $0 = isUsed ? nil : PendingContainerUpdate(state: containers, source: source) }
     }
 
     /// Applies a change from one source.
     ///
     /// If it is rejected, logs the reason and returns false.
     private func useAlone(
-        _ source: PartSource,
-        _ change: @escaping @Sendable (JoinedConfiguration) -> JoinedConfiguration
+        _ source: FragmentSource,
+        _ change: @escaping @Sendable (MergedConfiguration) -> MergedConfiguration
     ) async -> Bool {
         guard !self.readiness.isEnding else { return true }
         let present = self.present.withLockedValue { $0 }
@@ -273,16 +273,16 @@ extension Reload {
         }
     }
 
-    private func report(_ faults: [PartFault], known: Set<PartFault>) {
-        self.faults.withLockedValue { $0 = faults.prefix(Self.loggedMax).map { OriginFault($0) } }
+    private func report(_ faults: [FragmentError], known: Set<FragmentError>) {
+        self.faults.withLockedValue { $0 = faults.prefix(Self.loggedMax).map { OriginDiagnostic($0) } }
         for fault in faults.filter({ !known.contains($0) }).prefix(Self.loggedMax) {
             self.logger.log(level: fault.isWarning ? .warning : .error, "\(fault)")
         }
     }
 }
 
-extension OriginFault {
-    fileprivate init(_ fault: PartFault) {
+extension OriginDiagnostic {
+    fileprivate init(_ fault: FragmentError) {
         let place = fault.path.isEmpty ? "" : "\(fault.path): "
         self.init(origin: fault.origin, level: fault.isWarning ? "warning" : "error", text: place + fault.message)
     }

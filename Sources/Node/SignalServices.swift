@@ -3,8 +3,8 @@ import ServiceLifecycle
 import UnixSignals
 
 /// Reloads the configuration on each SIGHUP, serially.
-struct HangUpService: Service {
-    let reload: Reload
+struct ReloadSignalService: Service {
+    let reload: ConfigurationReloader
 
     func run() async throws {
         for await _ in await UnixSignalsSequence(trapping: .sighup).cancelOnGracefulShutdown() {

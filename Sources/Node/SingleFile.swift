@@ -1,7 +1,7 @@
 import NIOConcurrencyHelpers
 
 /// Runs async operations one at a time in FIFO order.
-final class SingleFile: Sendable {
+final class AsyncSerialQueue: Sendable {
     /// The maximum number of queued callers.
     private static let waitingMax = 64
 

@@ -7,7 +7,7 @@ import NIOPosix
 ///
 /// The node has no event loops yet at the first request, and reading thousands of objects must not stall its other
 /// work.
-final class SourceClient: Sendable {
+final class ConfigurationSourceClient: Sendable {
     private let authorities: String?
     private let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
     /// Nil until the CA file has been loaded.
@@ -18,7 +18,7 @@ final class SourceClient: Sendable {
 
     deinit { Task { [group] in try? await group.shutdownGracefully() } }
 
-    func send(_ request: HTTPClient.Request) async throws(HTTPClient.Failure) -> HTTPClient.Answer {
+    func send(_ request: HTTPClient.Request) async throws(HTTPClient.Failure) -> HTTPClient.Response {
         let client: HTTPClient
         do {
             client = try self.client.withLockedValue { known in

@@ -48,7 +48,7 @@ extension ProxyServer {
         // At startup, wait until the bound sockets are accepting, which takes seconds at most.
         while !self.state.withLockedValue({ $0.isOpen }) { try await Task.sleep(for: .milliseconds(10)) }
         let (former, listeners) = self.state.withLockedValue {
-            (FormerPools($0, replacedBy: configuration.pools, cause: cause), $0.listeners)
+            (PreviousPools($0, replacedBy: configuration.pools, cause: cause), $0.listeners)
         }
         var concerned = configuration
         concerned.pools = ChunkedList(former.indices.map { configuration.pools[$0] })
@@ -60,7 +60,7 @@ extension ProxyServer {
         let supervisors = try await self.supervisors(for: concerned, keys: keys, secured: secured, former: former)
         let patch = ListPatch(count: configuration.pools.count, indices: former.indices, elements: supervisors)
         let changes = zip(supervisors, concerned.pools).compactMap { supervisor, pool in
-            former.pool(of: supervisor).flatMap { $0 == pool ? nil : ListChange(supervisor, from: $0, to: pool) }
+            former.pool(of: supervisor).flatMap { $0 == pool ? nil : BackendListChange(supervisor, from: $0, to: pool) }
         }
         let new = supervisors.filter { former.pool(of: $0) == nil }
         let replaced = former.supervisors(except: supervisors)
@@ -172,7 +172,7 @@ extension ProxyServer {
                 plan.removed.removeAll { $0.isListening(for: listener, isPassed: isPassed) }
                 return kept
             }
-            let leaving = LeavingSockets(of: plan.removed)
+            let leaving = RetiringSockets(of: plan.removed)
             for (listener, kept) in zip(configuration.listeners, allKept) {
                 if kept.isEmpty { plan.fresh += try self.bind(listener, beside: leaving) }
                 if let first = kept.first, !first.configured.http3 {
@@ -211,7 +211,7 @@ extension ProxyServer {
     }
 
     /// The backend TLS files that a reload read for one pool; empty for a plaintext pool.
-    private struct SecuredPool: Sendable {
+    private struct LoadedPoolTLS: Sendable {
         /// The TLS settings of a pool that is new or changed.
         var made: BackendTLS?
         /// The TLS settings of an unchanged pool, and the current contents of its files.
@@ -221,12 +221,12 @@ extension ProxyServer {
     /// Reads all pools' certificates without applying them.
     ///
     /// This runs off the control loop, which file I/O would block.
-    private func readCertificates(for configuration: Configuration, former: FormerPools) throws -> [SecuredPool] {
+    private func readCertificates(for configuration: Configuration, former: PreviousPools) throws -> [LoadedPoolTLS] {
         try configuration.pools.map { pool in
             guard let present = former.supervisor(for: pool)?.shared else {
-                return SecuredPool(made: try BackendTLS.made(for: pool, logger: self.logger))
+                return LoadedPoolTLS(made: try BackendTLS.made(for: pool, logger: self.logger))
             }
-            return SecuredPool(renewal: try present.tls.map { ($0, try $0.read()) })
+            return LoadedPoolTLS(renewal: try present.tls.map { ($0, try $0.read()) })
         }
     }
 
@@ -234,8 +234,8 @@ extension ProxyServer {
     private func supervisors(
         for configuration: Configuration,
         keys: [String: KeyRing],
-        secured: [SecuredPool],
-        former: FormerPools
+        secured: [LoadedPoolTLS],
+        former: PreviousPools
     ) async throws -> [PoolSupervisor] {
         let maker = self.maker
         let seeds = self.state.withLockedValue { state in configuration.pools.map { _ in state.random.next() } }

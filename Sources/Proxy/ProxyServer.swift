@@ -20,32 +20,32 @@ package final class ProxyServer: Sendable {
     let workers: [Worker]
     let controlLoop: any EventLoop
     let logger: Logger
-    let maker: SupervisorMaker
+    let maker: PoolSupervisorFactory
     /// The sockets that systemd passed.
     let inherited: [InheritedSocket]
     /// The inherited sockets that can serve HTTP/3, by name.
     let inheritedQUIC: [String: [QUICSockets]]
-    package let quic: QUICShared
+    package let quic: QUICSharedState
     /// Applies the cluster's health reports and overrides.
     ///
     /// Use it only on the control event loop.
-    package let cluster: ClusterSide
+    package let cluster: ClusterBridge
     /// The token buckets of all rate limits; they outlive a reload.
-    let buckets = BucketTable(salt: .random(in: .min ... .max))
+    let buckets = TokenBucketTable(salt: .random(in: .min ... .max))
     /// How many connections each client has, for all limits on that; they outlive a reload as well.
-    let clientCounts = ClientCounts()
-    package let bans: BanBook
-    package let signIns: SignIns
+    let clientCounts = ClientConnectionCounts()
+    package let bans: BanTable
+    package let signIns: OIDCSessionRegistry
     /// The addresses exempt from bans in the configuration being compiled.
     let neverBanned = NIOLockedValueBox<[AddressRange]>([])
     /// Limit rejections that have not been logged yet.
-    let refused = NIOLockedValueBox(RefusedClients())
+    let refused = NIOLockedValueBox(RejectedClientLog())
     /// Limits certificate expiry warnings to one a day.
-    let expiries = NIOLockedValueBox(ToldReasons(interval: 86_400))
+    let expiries = NIOLockedValueBox(RepeatedLogThrottle(interval: 86_400))
     /// The cache of checked passwords and tokens; it outlives a reload, too.
-    let findings = ProofCache()
+    let findings = AuthResultCache()
     /// The lookup tables configured as `maps`.
-    let maps = MapShelf()
+    let maps = MapLoader()
     /// The certificates obtained through ACME.
     package let issued = IssuedCertificates()
     /// The node's ID in ``LoopMark``.
@@ -53,15 +53,15 @@ package final class ProxyServer: Sendable {
     /// It is random because node names may repeat across clusters.
     let loopIdentity = "apus-\(String(UInt64.random(in: .min ... .max), radix: 36))"
     /// The limit on all requests; nil for none.
-    let requests: Slots?
+    let requests: SlotCounter?
     /// The limit on all client connections.
-    let clients: Slots
+    let clients: SlotCounter
     /// The inputs of the connection limit.
-    let room: NIOLockedValueBox<Room>
-    let stickyKeys: StickyKeys
+    let room: NIOLockedValueBox<Capacity>
+    let stickyKeys: StickyKeyLoader
     let accessLogs: NIOLockedValueBox<AccessLogs>
     /// The access log's loss counters, accumulated across reloads.
-    let accessLogCounts: LogCounts
+    let accessLogCounts: LogLossCounters
     let spans: SpanExporter
     /// The Apus version reported to external systems.
     let version: String
@@ -73,7 +73,7 @@ package final class ProxyServer: Sendable {
         private var describedListeners: [ListenerReport]?
         /// One per pool, in configuration order.
         private(set) var supervisors: [PoolSupervisor]
-        private var judgedPools: [PoolShared]?
+        private var judgedPools: [SharedPool]?
         private(set) var poolIndices: [String: Int]
         var listeners: [OpenListener] = []
         /// Sockets that are bound but not yet accepting.
@@ -103,7 +103,7 @@ package final class ProxyServer: Sendable {
             }
         }
 
-        private static func isJudged(_ pool: PoolShared) -> Bool {
+        private static func isJudged(_ pool: SharedPool) -> Bool {
             pool.pool.healthCheck != nil || pool.settings.isCritical
         }
 
@@ -118,12 +118,12 @@ package final class ProxyServer: Sendable {
             return self.supervisors[index]
         }
 
-        var pools: [PoolShared] { self.supervisors.map(\.shared) }
+        var pools: [SharedPool] { self.supervisors.map(\.shared) }
 
         /// Returns the health-checked and critical pools.
         ///
         /// Cached because readiness is polled ten times a second.
-        mutating func poolsOfReadiness() -> [PoolShared] {
+        mutating func poolsOfReadiness() -> [SharedPool] {
             let pools = self.judgedPools ?? self.pools.filter(Self.isJudged)
             self.judgedPools = pools
             return pools
@@ -168,26 +168,26 @@ package final class ProxyServer: Sendable {
     package init(
         configuration: Configuration,
         nodeName: String,
-        loops: LoopStart,
+        loops: WorkerFactory,
         controlLoop: any EventLoop,
         logger: Logger,
         inherited: [InheritedSocket] = [],
-        stickyKeys: @escaping StickyKeys = { _ in [:] },
-        quic: QUICShared = QUICShared(),
+        stickyKeys: @escaping StickyKeyLoader = { _ in [:] },
+        quic: QUICSharedState = QUICSharedState(),
         version: String = "",
-        failedToConnect: @escaping ConnectFailures = { _, _ in },
+        failedToConnect: @escaping ConnectFailureHandler = { _, _ in },
         now: @escaping @Sendable () -> Duration = { PoolSupervisor.now },
         seed: UInt64
     ) throws {
-        (self.version, self.stickyKeys, self.bans) = (version, stickyKeys, BanBook(node: nodeName))
+        (self.version, self.stickyKeys, self.bans) = (version, stickyKeys, BanTable(node: nodeName))
         (self.inherited, self.inheritedQUIC, self.quic) = (inherited, QUICSockets.all(of: inherited), quic)
         (self.controlLoop, self.logger) = (controlLoop, logger)
-        self.signIns = SignIns(keys: quic.source, eventLoop: controlLoop, logger: logger)
-        var (random, counts) = (FastGenerator(seed: seed), LogCounts())
+        self.signIns = OIDCSessionRegistry(keys: quic.source, eventLoop: controlLoop, logger: logger)
+        var (random, counts) = (FastGenerator(seed: seed), LogLossCounters())
         let accessLog = AccessLog(configuration.log, counts: counts)
         self.accessLogCounts = counts
         self.accessLogs = NIOLockedValueBox(AccessLogs(present: accessLog))
-        let answers = AnswerBook(nodeName: nodeName)
+        let answers = ErrorResponseWriter(nodeName: nodeName)
         // Do the throwing work first, while nothing is running that would need to be stopped.
         let keys = try stickyKeys(configuration)
         let secured = try configuration.pools.map { try BackendTLS.made(for: $0, logger: logger) }
@@ -195,11 +195,11 @@ package final class ProxyServer: Sendable {
         self.spans.use(try Self.collector(of: configuration, for: nodeName, version: version, on: controlLoop))
         let workers = try loops.workers(accessLog, answers, &random)
         self.workers = workers
-        let maker = SupervisorMaker(
+        let maker = PoolSupervisorFactory(
             workers: workers,
-            post: SnapshotPost(to: workers),
+            post: SnapshotPublisher(to: workers),
             controlLoop: controlLoop,
-            surroundings: PoolSurroundings(
+            surroundings: PoolEnvironment(
                 nodeName: nodeName,
                 zone: configuration.node.zone,
                 isClustered: configuration.cluster != nil,
@@ -209,7 +209,7 @@ package final class ProxyServer: Sendable {
             logger: logger
         )
         self.maker = maker
-        self.cluster = ClusterSide(
+        self.cluster = ClusterBridge(
             gossipInterval: configuration.cluster?.gossipInterval ?? .milliseconds(100),
             buckets: self.buckets,
             clients: self.clientCounts,
@@ -218,10 +218,10 @@ package final class ProxyServer: Sendable {
         let supervisors = zip(configuration.pools, secured).map { pool, tls in
             maker.make(pool, tls: tls, seed: random.next(), stickyKeys: keys[pool.name], previous: nil)
         }
-        self.requests = configuration.node.maxRequests.map { Slots(limit: $0) }
+        self.requests = configuration.node.maxRequests.map { SlotCounter(limit: $0) }
         let room = Self.room(configuration.node, loops: workers.count)
         self.room = NIOLockedValueBox(room)
-        let clients = Slots(limit: room.ceiling.value)
+        let clients = SlotCounter(limit: room.ceiling.value)
         self.clients = clients
         for worker in workers {
             worker.clients.slots = clients

@@ -1,7 +1,7 @@
 /// The tree along which a bundle is distributed, so that each node uploads it to at most two others.
 ///
 /// The rollout's originating node is the root of a binary tree, and the others follow in name order.
-package enum BundleTree {
+package enum BundleDistributionTree {
     /// Returns a node's ancestors, nearest first.
     ///
     /// - Parameters:

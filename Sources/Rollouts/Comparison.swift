@@ -4,7 +4,7 @@ import Statistics
 ///
 /// A regression is a rate that exceeds the baseline by a margin and is statistically significant. The two worst time
 /// slices are ignored, so that one spike cannot decide the result.
-struct Comparison {
+struct CanaryAnalysis {
     /// A category of bad requests whose rate must not rise significantly.
     private struct Signal {
         let words: String
@@ -12,7 +12,7 @@ struct Comparison {
         let margin: Double
         /// Whether the signal can only be evaluated against control traffic.
         let needsControl: Bool
-        let count: (Outcomes) -> Int
+        let count: (RequestOutcomes) -> Int
     }
 
     /// The minimum number of slices for a verdict.
@@ -33,17 +33,17 @@ struct Comparison {
     /// The canaries' combined outcomes per slice.
     ///
     /// The last slice is still open.
-    private var slices = [Outcomes()]
-    private(set) var total = Outcomes()
+    private var slices = [RequestOutcomes()]
+    private(set) var total = RequestOutcomes()
     /// Whether the last ``add(_:now:)`` closed a slice, so there is new data to evaluate.
     private(set) var hasNewSlice = false
     /// The control nodes' outcomes, by host.
-    private var others: [String: Outcomes] = [:]
-    private var last: [String: Standing]
+    private var others: [String: RequestOutcomes] = [:]
+    private var last: [String: RolloutNodeStatus]
     private var trouble: (slices: Int, text: String) = (0, "")
 
     /// Starts an analysis from the statuses of the canary and control nodes.
-    init(watching watched: Set<String>, _ standings: [String: Standing], for time: UInt64, now: UInt64) {
+    init(watching watched: Set<String>, _ standings: [String: RolloutNodeStatus], for time: UInt64, now: UInt64) {
         (self.watched, last) = (watched, standings)
         sliceTime = min(max(time / 20, 1_000), 5_000)
         sliceEnd = now + sliceTime
@@ -52,7 +52,7 @@ struct Comparison {
     /// Adds the outcomes since the last call.
     ///
     /// Returns the name of a canary that has restarted, if any.
-    mutating func add(_ standings: [String: Standing], now: UInt64) -> String? {
+    mutating func add(_ standings: [String: RolloutNodeStatus], now: UInt64) -> String? {
         for (name, standing) in standings {
             guard let former = last.updateValue(standing, forKey: name) else { continue }
             guard former.life == standing.life else { if watched.contains(name) { return name } else { continue } }
@@ -61,12 +61,12 @@ struct Comparison {
                 slices[slices.count - 1] = slices[slices.count - 1] + added
                 total = total + added
             } else {
-                others[standing.host] = others[standing.host, default: Outcomes()] + added
+                others[standing.host] = others[standing.host, default: RequestOutcomes()] + added
             }
         }
         hasNewSlice = now >= sliceEnd
         guard hasNewSlice else { return nil }
-        slices.append(Outcomes())
+        slices.append(RequestOutcomes())
         sliceEnd = now + sliceTime
         trouble = presentTrouble.map { (trouble.slices + 1, $0) } ?? (0, "")
         return nil
@@ -92,7 +92,7 @@ struct Comparison {
         if trouble.slices >= Self.troubleMax { return ([trouble.text], false) }
         guard slices.count > Self.slicesMin || isDue else { return ([], true) }
         let before = (own: sum(ofWatched: true), others: sum(ofWatched: false))
-        let now = (own: total, others: others.values.reduce(Outcomes(), +))
+        let now = (own: total, others: others.values.reduce(RequestOutcomes(), +))
         let signals: [Signal] = [
             Signal(words: "failed", margin: 0.005, needsControl: false) { $0.failures },
             Signal(words: "were refused", margin: 0.02, needsControl: true) { $0.refusals },
@@ -101,7 +101,7 @@ struct Comparison {
         let deviations = signals.map { deviation(by: $0, before: before, others: now.others) }
         let worse = isLast ? Self.deviations.worseAtLast : Self.deviations.worse
         var found = zip(signals, deviations).filter { $1 > worse }.map { signal, _ in
-            func share(_ all: Outcomes) -> String {
+            func share(_ all: RequestOutcomes) -> String {
                 all.requests == 0 ? "no requests" : Self.percent(Self.share(signal, all))
             }
             return "\(signal.count(now.own)) of \(now.own.requests) requests \(signal.words), \(share(now.own)); "
@@ -123,12 +123,12 @@ struct Comparison {
         return (found, presentTrouble != nil || deviations.contains { $0 > Self.deviations.doubtful })
     }
 
-    private func sum(ofWatched isWatched: Bool) -> Outcomes {
-        last.filter { watched.contains($0.key) == isWatched }.reduce(Outcomes()) { $0 + $1.value.before.outcomes }
+    private func sum(ofWatched isWatched: Bool) -> RequestOutcomes {
+        last.filter { watched.contains($0.key) == isWatched }.reduce(RequestOutcomes()) { $0 + $1.value.before.outcomes }
     }
 
     /// The number of standard deviations by which the canaries exceed a signal's limit.
-    private func deviation(by signal: Signal, before: (own: Outcomes, others: Outcomes), others: Outcomes) -> Double {
+    private func deviation(by signal: Signal, before: (own: RequestOutcomes, others: RequestOutcomes), others: RequestOutcomes) -> Double {
         let control = before.own.requests + others.requests
         guard control >= 50 || !signal.needsControl, signal.count(total) >= 3 else { return -.infinity }
         let own = Self.certainShare(signal, before.own)
@@ -143,13 +143,13 @@ struct Comparison {
     }
 
     /// A rate minus one standard deviation, so that a few failures in a small sample do not inflate the baseline.
-    private static func certainShare(_ signal: Signal, _ all: Outcomes) -> Double {
+    private static func certainShare(_ signal: Signal, _ all: RequestOutcomes) -> Double {
         let root = max(0, Double(signal.count(all)).squareRoot() - 0.5)
         return min(1, root * root / Double(max(1, all.requests)))
     }
 
     /// The signal for requests slower than both twice the baseline's p90 and 25 ms.
-    private static func slowness(among controls: [Outcomes]) -> Signal {
+    private static func slowness(among controls: [RequestOutcomes]) -> Signal {
         let usual = controls.map { control -> Int in
             var rest = control.durations.reduce(0, +) * 9 / 10
             return control.durations.firstIndex { count in
@@ -157,14 +157,14 @@ struct Comparison {
                 return rest <= 0
             } ?? 0
         }
-        let lowest = Tally.bounds.firstIndex(of: 25_000) ?? 0
-        let bound = min(max((usual.max() ?? 0) + 1, lowest), Tally.bounds.count - 1)
-        return Signal(words: "took more than \(Tally.bounds[bound] / 1_000) ms", margin: 0.1, needsControl: true) {
+        let lowest = TrafficStats.bounds.firstIndex(of: 25_000) ?? 0
+        let bound = min(max((usual.max() ?? 0) + 1, lowest), TrafficStats.bounds.count - 1)
+        return Signal(words: "took more than \(TrafficStats.bounds[bound] / 1_000) ms", margin: 0.1, needsControl: true) {
             $0.durations.dropFirst(bound + 1).reduce(0, +)
         }
     }
 
-    private static func share(_ signal: Signal, _ all: Outcomes) -> Double {
+    private static func share(_ signal: Signal, _ all: RequestOutcomes) -> Double {
         all.requests == 0 ? 0 : min(1, Double(signal.count(all)) / Double(all.requests))
     }
 

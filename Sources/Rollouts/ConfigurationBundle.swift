@@ -20,7 +20,7 @@ package struct ConfigurationBundle: Packable, Sendable, Equatable {
     }
 
     /// The files that an `include` pattern matches.
-    private struct Match: Packable, Equatable {
+    private struct GlobMatch: Packable, Equatable {
         var pattern = ""
         var paths: [String] = []
 
@@ -30,7 +30,7 @@ package struct ConfigurationBundle: Packable, Sendable, Equatable {
         }
     }
 
-    package struct Fault: Error, Equatable {
+    package struct BundleError: Error, Equatable {
         package var text: String
     }
 
@@ -41,7 +41,7 @@ package struct ConfigurationBundle: Packable, Sendable, Equatable {
 
     /// The files, starting with the main configuration file.
     package private(set) var files: [File] = []
-    private var patterns: [Match] = []
+    private var patterns: [GlobMatch] = []
 
     package init() {}
 
@@ -53,19 +53,19 @@ package struct ConfigurationBundle: Packable, Sendable, Equatable {
     ///   - path: The main file.
     ///   - environment: Reads files of up to the bundle's size limit.
     /// - Throws: If a file cannot be bundled.
-    package init(path: String, in surroundings: any Surroundings) throws(Fault) {
+    package init(path: String, in surroundings: any ConfigurationEnvironment) throws(BundleError) {
         let folder = path.lastIndex(of: "/").map { String(path[...$0]) } ?? ""
         // Each pending file has the location that references it, and whether it is itself configuration.
         var waiting: [(path: String, place: String, isYAML: Bool)] = [(String(path.dropFirst(folder.count)), "", true)]
         while let (written, place, isYAML) = waiting.popLast() {
-            guard let name = SharedPart.plain(written) else {
-                throw Fault(text: "\(place)\(written) is outside the directory of \(path); move it there")
+            guard let name = SharedFragment.plain(written) else {
+                throw BundleError(text: "\(place)\(written) is outside the directory of \(path); move it there")
             }
             guard !files.contains(where: { $0.path == name }) else { continue }
             if isYAML, !files.isEmpty, name.contains(where: { "*?[".contains($0) }) {
                 let paths = surroundings.paths(matching: folder + name).map { String($0.dropFirst(folder.count)) }
                     .sorted()
-                patterns.append(Match(pattern: name, paths: paths))
+                patterns.append(GlobMatch(pattern: name, paths: paths))
                 waiting += paths.filter { !$0.contains { "*?[".contains($0) } }.map { ($0, place, true) }
                 continue
             }
@@ -73,15 +73,15 @@ package struct ConfigurationBundle: Packable, Sendable, Equatable {
                 files.append(File(name, try surroundings.bytes(of: folder + name)))
             } catch {
                 let reason = if case .failure(let reason) = error { reason } else { "it is a directory" }
-                throw Fault(text: "\(place)\(folder + name) cannot be read: \(reason)")
+                throw BundleError(text: "\(place)\(folder + name) cannot be read: \(reason)")
             }
             guard files.count <= Self.limits.files, files.reduce(0, { $0 + $1.bytes.count }) <= Self.limits.size else {
-                throw Fault(
+                throw BundleError(
                     text:
                         "\(place)\(name) exceeds the limit of \(Self.limits.files) files and \(Self.limits.size >> 20) MiB"
                 )
             }
-            guard isYAML, let document = try? Document.read(files[files.count - 1].bytes, file: name) else { continue }
+            guard isYAML, let document = try? YAMLDocument.read(files[files.count - 1].bytes, file: name) else { continue }
             let own = name.lastIndex(of: "/").map { String(name[...$0]) } ?? ""
             for (values, isInclude) in [(document["include"]?.texts ?? [], true), (document.companions, false)] {
                 for (text, line) in values where !text.hasPrefix("/") && !text.contains("${") {
@@ -106,7 +106,7 @@ package struct ConfigurationBundle: Packable, Sendable, Equatable {
     }
 }
 
-extension Document {
+extension YAMLDocument {
     /// All strings in the value, each with its line number.
     fileprivate var texts: [(text: String, line: Int)] {
         switch value {
@@ -116,7 +116,7 @@ extension Document {
         }
     }
 
-    private var inner: [Document] {
+    private var inner: [YAMLDocument] {
         switch value {
         case .text: []
         case .list(let elements): elements

@@ -1,7 +1,7 @@
 package import Statistics
 
 /// A version of the shared configuration, numbered after the rollout that introduced it.
-package struct Edition: Packable, Sendable, Hashable {
+package struct Revision: Packable, Sendable, Hashable {
     package var number = 0
     /// The hash of the packed bundle.
     package var hash = ""
@@ -51,7 +51,7 @@ package struct Rollout: Packable, Sendable, Equatable {
     }
 
     /// The operator's settings for a rollout.
-    package struct Wish: Sendable, Equatable {
+    package struct Options: Sendable, Equatable {
         /// The minimum time to observe the canary host, in milliseconds.
         package var watch: UInt64 = 60_000
         /// The number of requests that the canary must receive.
@@ -64,10 +64,10 @@ package struct Rollout: Packable, Sendable, Equatable {
 
     /// Distinguishes concurrent rollouts that have the same number.
     package var id: UInt64 = 0
-    package var edition = Edition()
+    package var edition = Revision()
     /// The revision served before, or nil if hosts served only their local files.
-    package var base: Edition?
-    package var wish = Wish()
+    package var base: Revision?
+    package var wish = Options()
     /// The node to which the bundle was uploaded.
     package var origin = ""
     package var steps: [Step] = []
@@ -86,7 +86,7 @@ package struct Rollout: Packable, Sendable, Equatable {
     package var hosts: [String] { steps.flatMap(\.hosts) }
 
     /// The revision that a host should serve at this stage of the rollout.
-    package func edition(for host: String) -> Edition? {
+    package func edition(for host: String) -> Revision? {
         state == .done || state == .running && steps.prefix(step).contains { $0.hosts.contains(host) } ? edition : base
     }
 
@@ -131,7 +131,7 @@ package struct Rollout: Packable, Sendable, Equatable {
 /// A cluster's recent rollouts.
 ///
 /// Histories converge regardless of the order in which nodes merge them.
-package struct RolloutBook: Packable, Sendable, Equatable {
+package struct RolloutHistory: Packable, Sendable, Equatable {
     package static let countMax = 10
 
     /// The rollouts by descending rank, so the current one is first.
@@ -142,10 +142,10 @@ package struct RolloutBook: Packable, Sendable, Equatable {
     package var current: Rollout? { rollouts.first }
 
     /// The revision served by hosts that no running rollout has reached.
-    package var settled: Edition? { current.flatMap { $0.state == .done ? $0.edition : $0.base } }
+    package var settled: Revision? { current.flatMap { $0.state == .done ? $0.edition : $0.base } }
 
     /// The revision before the stable one, if known.
-    package var previous: Edition? { rollouts.first { $0.edition == settled }?.base }
+    package var previous: Revision? { rollouts.first { $0.edition == settled }?.base }
 
     /// The hashes of the bundles that nodes keep.
     package var hashes: Set<String> { Set(rollouts.flatMap { [$0.edition, $0.base] }.compactMap { $0?.hash }) }
@@ -153,7 +153,7 @@ package struct RolloutBook: Packable, Sendable, Equatable {
     /// Returns the revision with a number.
     ///
     /// If two share the number, returns the one that won.
-    package func edition(_ number: Int) -> Edition? {
+    package func edition(_ number: Int) -> Revision? {
         (rollouts.map(\.edition) + rollouts.compactMap(\.base)).first { $0.number == number }
     }
 

@@ -4,8 +4,8 @@
 ///
 /// The first live node by name leads. Others also lead if they do not hear from it, which is safe because rollout state
 /// only moves forward. Times are milliseconds on the node's monotonic clock.
-package struct RolloutMachine: Sendable {
-    package struct Refusal: Error, Equatable {
+package struct RolloutStateMachine: Sendable {
+    package struct Rejection: Error, Equatable {
         package var text: String
     }
 
@@ -16,16 +16,16 @@ package struct RolloutMachine: Sendable {
     private static let watchFactor: UInt64 = 10
 
     /// The leader's state for the current step.
-    private struct Course {
+    private struct StepState {
         let id: UInt64
         let step: Int
         var began: UInt64
         /// The last time at which all of the step's nodes were present and serving the revision.
         var whole: UInt64
-        var comparison: Comparison?
+        var comparison: CanaryAnalysis?
     }
 
-    package private(set) var book: RolloutBook
+    package private(set) var book: RolloutHistory
     /// A description of what the rollout is waiting for.
     ///
     /// Set only while this node leads.
@@ -33,12 +33,12 @@ package struct RolloutMachine: Sendable {
     private let host: String
     /// The last time that a higher-priority leader made contact, or that a new rollout was seen.
     private var led: UInt64 = 0
-    private var course: Course?
+    private var course: StepState?
 
-    package init(host: String, book: RolloutBook, now: UInt64) { (self.host, self.book, led) = (host, book, now) }
+    package init(host: String, book: RolloutHistory, now: UInt64) { (self.host, self.book, led) = (host, book, now) }
 
     /// The revision that this node should serve.
-    package var wanted: Edition? { book.current?.edition(for: host) }
+    package var wanted: Revision? { book.current?.edition(for: host) }
 
     /// The running rollout, if it includes this node's host.
     package var running: Rollout? {
@@ -48,7 +48,7 @@ package struct RolloutMachine: Sendable {
     /// Merges a member's history.
     ///
     /// `isLeading` is true if that member leads and precedes this node.
-    package mutating func hear(_ other: RolloutBook, isLeading: Bool = false, now: UInt64) {
+    package mutating func hear(_ other: RolloutHistory, isLeading: Bool = false, now: UInt64) {
         let former = book.current?.id
         book.merge(other.rollouts)
         if isLeading || book.current?.id != former { led = now }
@@ -72,18 +72,18 @@ package struct RolloutMachine: Sendable {
     ///   - statuses: The statuses of all live nodes, whose histories have been merged.
     ///   - now: The monotonic time.
     /// - Throws: If a rollout is already running or no host participates.
-    package mutating func begin(_ draft: Rollout, _ standings: [String: Standing], now: UInt64) throws(Refusal) {
+    package mutating func begin(_ draft: Rollout, _ standings: [String: RolloutNodeStatus], now: UInt64) throws(Rejection) {
         let nodes = standings.values.filter(\.takesPart)
         if let current = book.current, current.state == .running,
             nodes.contains(where: { current.hosts.contains($0.host) })
         {
-            throw Refusal(
+            throw Rejection(
                 text:
                     "rollout \(current.edition.number) by \(current.wish.by) is running; wait for it, or abort it with apus rollout back"
             )
         }
         guard !nodes.isEmpty else {
-            throw Refusal(text: "no host accepts rollouts; set rollout: true in each host's local file")
+            throw Rejection(text: "no host accepts rollouts; set rollout: true in each host's local file")
         }
         var rollout = draft
         rollout.edition.number = (book.current?.edition.number ?? 0) + 1
@@ -95,7 +95,7 @@ package struct RolloutMachine: Sendable {
     }
 
     /// Plans the steps: one host with median traffic, then one host per remaining zone, then the rest in three batches.
-    private static func steps(for nodes: [Standing]) -> [Rollout.Step] {
+    private static func steps(for nodes: [RolloutNodeStatus]) -> [Rollout.Step] {
         let hosts = Dictionary(grouping: nodes, by: \.host)
         func requests(_ host: String) -> Int { hosts[host, default: []].reduce(0) { $0 + $1.before.outcomes.requests } }
         var rest = hosts.keys.sorted { (requests($0), $0) < (requests($1), $1) }
@@ -139,11 +139,11 @@ package struct RolloutMachine: Sendable {
     ///   - living: See ``leads(as:among:now:)``.
     ///   - now: The monotonic time.
     ///   - clock: The time in Unix milliseconds, for display only.
-    package mutating func lead(_ standings: [String: Standing], living: [String: String], now: UInt64, clock: UInt64) {
+    package mutating func lead(_ standings: [String: RolloutNodeStatus], living: [String: String], now: UInt64, clock: UInt64) {
         guard let rollout = running else { return follow() }
         var course =
             self.course.flatMap { $0.id == rollout.id && $0.step == rollout.step ? $0 : nil }
-            ?? Course(id: rollout.id, step: rollout.step, began: now, whole: now)
+            ?? StepState(id: rollout.id, step: rollout.step, began: now, whole: now)
         let hosts = rollout.step == 0 ? rollout.hosts : rollout.steps.prefix(rollout.step).last?.hosts ?? []
         let nodes = Set(living.filter { hosts.contains($0.value) && standings[$0.key]?.takesPart != false }.keys)
         let errors = Self.errors(
@@ -186,7 +186,7 @@ package struct RolloutMachine: Sendable {
     }
 
     /// Deduplicates errors, prefixing each with the nodes that reported it.
-    private static func errors(of standings: [String: Standing]) -> [String] {
+    private static func errors(of standings: [String: RolloutNodeStatus]) -> [String] {
         var (order, names): ([String], [String: [String]]) = ([], [:])
         for (name, standing) in standings.sorted(by: { $0.key < $1.key }) {
             for error in standing.errors {
@@ -208,8 +208,8 @@ package struct RolloutMachine: Sendable {
     private static func watch(
         _ rollout: Rollout,
         _ nodes: Set<String>,
-        _ standings: [String: Standing],
-        _ course: inout Course,
+        _ standings: [String: RolloutNodeStatus],
+        _ course: inout StepState,
         now: UInt64
     ) -> Verdict {
         let isFirst = rollout.step == 1
@@ -232,7 +232,7 @@ package struct RolloutMachine: Sendable {
         }
         let time = isFirst ? rollout.wish.watch : rollout.wish.watch / 6
         if course.comparison == nil {
-            (course.comparison, course.began) = (Comparison(watching: serving, compared, for: time, now: now), now)
+            (course.comparison, course.began) = (CanaryAnalysis(watching: serving, compared, for: time, now: now), now)
         }
         if let name = course.comparison?.add(compared, now: now) {
             return .end(.rejected, ["\(name) restarted with the new revision"])

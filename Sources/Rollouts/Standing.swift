@@ -1,7 +1,7 @@
 package import Statistics
 
 /// Counts of a node's request outcomes, since startup or within an interval.
-package struct Outcomes: Packable, Sendable, Equatable {
+package struct RequestOutcomes: Packable, Sendable, Equatable {
     package var requests = 0
     /// Requests that failed because of the node or a backend.
     package var failures = 0
@@ -10,7 +10,7 @@ package struct Outcomes: Packable, Sendable, Equatable {
     /// Failures and rejections by status and by reason, for display.
     package var reasons: [String: Int] = [:]
     /// A latency histogram with the buckets of ``Tally/bounds`` plus an overflow bucket.
-    package var durations = [Int](repeating: 0, count: Tally.bounds.count + 1)
+    package var durations = [Int](repeating: 0, count: TrafficStats.bounds.count + 1)
 
     package init() {}
 
@@ -54,7 +54,7 @@ package struct Outcomes: Packable, Sendable, Equatable {
 
 /// The health indicators of a node that canary analysis compares.
 package struct NodeCondition: Packable, Sendable, Equatable {
-    package var outcomes = Outcomes()
+    package var outcomes = RequestOutcomes()
     package var backendsDown = 0
     /// Whether the node is ready or deliberately draining.
     package var isWell = true
@@ -69,7 +69,7 @@ package struct NodeCondition: Packable, Sendable, Equatable {
 }
 
 /// The rollout status that a node reports to other members.
-package struct Standing: Packable, Sendable, Equatable {
+package struct RolloutNodeStatus: Packable, Sendable, Equatable {
     package var host = ""
     package var zone = ""
     /// A random per-process value that reveals restarts.
@@ -79,7 +79,7 @@ package struct Standing: Packable, Sendable, Equatable {
     package var isReady = false
     package var listens = false
     /// Nil if the node serves only its local file.
-    package var serves: Edition?
+    package var serves: Revision?
     /// The ID of the last rollout validated.
     ///
     /// `errors` holds its errors, or those of the revision that the node should serve.

@@ -1,5 +1,5 @@
 /// Computes a unified diff, like `diff -u`.
-package enum TextDifference {
+package enum UnifiedDiff {
     private static let context = 3
     /// The maximum number of lines between the first and last change, because the comparison can be quadratic.
     private static let linesMax = 20_000

@@ -1,7 +1,7 @@
 package import Statistics
 
 /// The key of an entry in a ``SharedTable``.
-package struct SharedKey: Hashable, Sendable {
+package struct SharedTableKey: Hashable, Sendable {
     package var high: UInt64
     package var low: UInt64
     /// How `high` and `low` are interpreted.
@@ -21,7 +21,7 @@ package struct SharedKey: Hashable, Sendable {
 /// An expiring value replicated to all cluster members.
 ///
 /// Times are milliseconds since 1970.
-package struct SharedEntry: Sendable, Equatable {
+package struct SharedTableEntry: Sendable, Equatable {
     /// The write time.
     ///
     /// For a given key, the later entry wins.
@@ -48,13 +48,13 @@ package struct SharedEntry: Sendable, Equatable {
 }
 
 /// An entry with its key, as sent to members and stored in files.
-package struct KeyedEntry: Packable, Sendable, Equatable {
-    package var key = SharedKey(high: 0, low: 0, kind: 0)
-    package var entry = SharedEntry(time: 0, end: 0, expiry: 0)
+package struct SharedTableRecord: Packable, Sendable, Equatable {
+    package var key = SharedTableKey(high: 0, low: 0, kind: 0)
+    package var entry = SharedTableEntry(time: 0, end: 0, expiry: 0)
 
     package init() {}
 
-    package init(_ key: SharedKey, _ entry: SharedEntry) { (self.key, self.entry) = (key, entry) }
+    package init(_ key: SharedTableKey, _ entry: SharedTableEntry) { (self.key, self.entry) = (key, entry) }
 
     package mutating func pack(_ packer: inout Packer) {
         key.pack(&packer)
@@ -68,7 +68,7 @@ package struct KeyedEntry: Packable, Sendable, Equatable {
 }
 
 /// How far a member has read another member's table.
-package struct SharedCursor: Packable, Sendable, Equatable {
+package struct SharedTableCursor: Packable, Sendable, Equatable {
     /// Distinguishes the table from that of an earlier process.
     var life: UInt64 = 0
     /// The number of the last change that was read.
@@ -83,15 +83,15 @@ package struct SharedCursor: Packable, Sendable, Equatable {
 }
 
 /// A batch of a table's records.
-package struct SharedPage: Packable, Sendable, Equatable {
-    package var records: [KeyedEntry]
+package struct SharedTablePage: Packable, Sendable, Equatable {
+    package var records: [SharedTableRecord]
     /// Where the next page begins.
-    package var cursor = SharedCursor()
+    package var cursor = SharedTableCursor()
     package var hasMore = false
 
     package init() { self.init([]) }
 
-    package init(_ records: [KeyedEntry]) { self.records = records }
+    package init(_ records: [SharedTableRecord]) { self.records = records }
 
     package mutating func pack(_ packer: inout Packer) {
         packer.list(&records)

@@ -9,12 +9,12 @@ import Synchronization
 /// long as the original.
 package final class SharedTable: Sendable {
     private struct Slot {
-        var entry: SharedEntry
+        var entry: SharedTableEntry
         var change: UInt64
     }
 
     private struct Contents {
-        var slots: [SharedKey: Slot] = [:]
+        var slots: [SharedTableKey: Slot] = [:]
         var bytes = 0
         /// The most recently stored content.
         ///
@@ -36,7 +36,7 @@ package final class SharedTable: Sendable {
     private let limits: (entries: Int, bytes: Int)
     private let life: UInt64
     private let changeCount = Atomic<UInt64>(0)
-    private let untold = Mutex<[KeyedEntry]>([])
+    private let untold = Mutex<[SharedTableRecord]>([])
     /// Yields when there are local changes to send.
     package let news: AsyncStream<Void>
     private let announcer: AsyncStream<Void>.Continuation
@@ -54,12 +54,12 @@ package final class SharedTable: Sendable {
     package var changes: UInt64 { changeCount.load(ordering: .relaxed) }
 
     /// The entry for a key, even if it has ended.
-    package subscript(key: SharedKey) -> SharedEntry? {
+    package subscript(key: SharedTableKey) -> SharedTableEntry? {
         changes == 0 ? nil : shard(of: key).contents.withLock { $0.slots[key]?.entry }
     }
 
-    private func shard(of key: SharedKey) -> Shard {
-        shards[Int(Mixing.combine(key.high ^ life, key.low) % UInt64(Self.shardCount))]
+    private func shard(of key: SharedTableKey) -> Shard {
+        shards[Int(HashMixer.combine(key.high ^ life, key.low) % UInt64(Self.shardCount))]
     }
 
     // MARK: Changes
@@ -68,8 +68,8 @@ package final class SharedTable: Sendable {
     ///
     /// The new entry wins regardless of clock skew.
     @discardableResult
-    package func change(_ key: SharedKey, _ make: (SharedEntry?) -> SharedEntry?) -> SharedEntry? {
-        let made = shard(of: key).contents.withLock { contents -> SharedEntry? in
+    package func change(_ key: SharedTableKey, _ make: (SharedTableEntry?) -> SharedTableEntry?) -> SharedTableEntry? {
+        let made = shard(of: key).contents.withLock { contents -> SharedTableEntry? in
             let present = contents.slots[key]?.entry
             guard var entry = make(present) else { return nil }
             entry.time = max(entry.time, (present?.time ?? 0) &+ 1)
@@ -78,7 +78,7 @@ package final class SharedTable: Sendable {
         }
         guard let made else { return nil }
         // Members pull any change dropped here through their cursors.
-        untold.withLock { if $0.count < 8_192 { $0.append(KeyedEntry(key, made)) } }
+        untold.withLock { if $0.count < 8_192 { $0.append(SharedTableRecord(key, made)) } }
         announce()
         return made
     }
@@ -87,7 +87,7 @@ package final class SharedTable: Sendable {
     package func announce() { announcer.yield() }
 
     /// Merges records from another member or from a file.
-    package func merge(_ records: [KeyedEntry], now: UInt64) {
+    package func merge(_ records: [SharedTableRecord], now: UInt64) {
         for record in records where record.entry.expiry > now {
             shard(of: record.key).contents.withLock { contents in
                 if let present = contents.slots[record.key], !record.entry.replaces(present.entry) { return }
@@ -96,7 +96,7 @@ package final class SharedTable: Sendable {
         }
     }
 
-    private func store(_ entry: SharedEntry, at key: SharedKey, in contents: inout Contents) {
+    private func store(_ entry: SharedTableEntry, at key: SharedTableKey, in contents: inout Contents) {
         var entry = entry
         if entry.content == contents.last { entry.content = contents.last } else { contents.last = entry.content }
         if contents.slots.count >= limits.entries || contents.bytes + entry.content.count > limits.bytes {
@@ -132,7 +132,7 @@ package final class SharedTable: Sendable {
     // MARK: Bulk reads
 
     /// Removes and returns up to one page of unsent local changes.
-    package func takeUntold() -> [KeyedEntry] {
+    package func takeUntold() -> [SharedTableRecord] {
         untold.withLock { untold in
             let taken = Array(untold.prefix(Self.count(fitting: untold.lazy.map(\.entry.content.count))))
             untold.removeFirst(taken.count)
@@ -152,9 +152,9 @@ package final class SharedTable: Sendable {
     }
 
     /// The entries that were stored after a cursor, in their order.
-    package func page(after cursor: SharedCursor) -> SharedPage {
+    package func page(after cursor: SharedTableCursor) -> SharedTablePage {
         let (first, last) = (cursor.life == life ? cursor.change : 0, changes)
-        var found: [(key: SharedKey, change: UInt64, size: Int)] = []
+        var found: [(key: SharedTableKey, change: UInt64, size: Int)] = []
         for shard in shards where first < last {
             shard.contents.withLock { contents in
                 for (key, slot) in contents.slots where slot.change > first && slot.change <= last {
@@ -164,7 +164,7 @@ package final class SharedTable: Sendable {
         }
         found.sort { $0.change < $1.change }
         let taken = found.prefix(Self.count(fitting: found.lazy.map(\.size)))
-        var page = SharedPage(taken.compactMap { one in self[one.key].map { KeyedEntry(one.key, $0) } })
+        var page = SharedTablePage(taken.compactMap { one in self[one.key].map { SharedTableRecord(one.key, $0) } })
         page.hasMore = taken.count < found.count
         page.cursor.life = life
         page.cursor.change = page.hasMore ? taken.last?.change ?? first : last
@@ -172,9 +172,9 @@ package final class SharedTable: Sendable {
     }
 
     /// Passes all records to `body` in batches, without holding a lock.
-    package func withParts(_ body: ([KeyedEntry]) -> Void) {
+    package func withParts(_ body: ([SharedTableRecord]) -> Void) {
         for shard in shards where changes > 0 {
-            body(shard.contents.withLock { $0.slots.map { KeyedEntry($0.key, $0.value.entry) } })
+            body(shard.contents.withLock { $0.slots.map { SharedTableRecord($0.key, $0.value.entry) } })
         }
     }
 }
@@ -186,7 +186,7 @@ extension SharedTable {
     package var fileBytes: [UInt8] {
         var bytes = Self.firstLine
         withParts { records in
-            let page = Packer.bytes(SharedPage(records))
+            let page = Packer.bytes(SharedTablePage(records))
             bytes += withUnsafeBytes(of: UInt32(page.count).bigEndian) { Array($0) }
             bytes += page
         }
@@ -202,7 +202,7 @@ extension SharedTable {
         while !rest.isEmpty {
             let length = rest.prefix(4).reduce(0) { $0 << 8 | Int($1) }
             guard length <= rest.count - 4,
-                let page = Packer.value(SharedPage.self, in: Array(rest.dropFirst(4).prefix(length)))
+                let page = Packer.value(SharedTablePage.self, in: Array(rest.dropFirst(4).prefix(length)))
             else { return false }
             merge(page.records, now: now)
             rest = rest.dropFirst(4 + length)

@@ -22,9 +22,9 @@ package struct BackendReport: Sendable, Equatable {
     package var configuredWeight = 0
     /// The percentage of its weight that the backend gets during slow start.
     package var warmth = 100
-    @Boxed package var weightDecision: StandingDecision<Int>?
+    @Boxed package var weightDecision: ActiveOverride<Int>?
     /// An operator's override of whether the backend is draining.
-    @Boxed package var drainDecision: StandingDecision<Bool>?
+    @Boxed package var drainDecision: ActiveOverride<Bool>?
     /// Whether the backend still serves its sticky sessions although it receives no new ones.
     package var keepsSessions = false
     /// The sticky sessions seen in the last minute or two, if the backend receives no new ones.
@@ -32,7 +32,7 @@ package struct BackendReport: Sendable, Equatable {
     /// When the backend last served a request successfully or passed a health check, in Unix seconds.
     package var lastSuccess: Int?
     /// The traffic, counting each attempt.
-    package var traffic = Tally()
+    package var traffic = TrafficStats()
 
     // MARK: Local node only
 
@@ -45,7 +45,7 @@ package struct BackendReport: Sendable, Equatable {
     // MARK: Cluster totals only
 
     /// The members that see the backend in a different state.
-    package var elsewhere: [StateElsewhere]?
+    package var elsewhere: [DifferingState]?
 
     package init() {}
 
@@ -103,7 +103,7 @@ package struct BackendReport: Sendable, Equatable {
     }
 
     /// An operator override that is in effect.
-    package struct StandingDecision<Value: Codable & Sendable & Equatable>: Sendable, Equatable {
+    package struct ActiveOverride<Value: Codable & Sendable & Equatable>: Sendable, Equatable {
         /// The overriding value; nil in other members' reports, where weight and state reflect it.
         package var value: Value?
         /// The node on which the override was set.
@@ -121,7 +121,7 @@ package struct BackendReport: Sendable, Equatable {
     }
 
     /// One member's differing view of a backend's state.
-    package struct StateElsewhere: Sendable, Codable, Equatable {
+    package struct DifferingState: Sendable, Codable, Equatable {
         package var member: String
         package var state: State
         package var reason: String?
@@ -144,7 +144,7 @@ extension BackendReport {
     }
 
     /// The drain override, if it drains the backend.
-    package var drainInForce: StandingDecision<Bool>? {
+    package var drainInForce: ActiveOverride<Bool>? {
         get { drainDecision?.value == false ? nil : drainDecision }
         set { drainDecision = newValue }
     }

@@ -1,14 +1,14 @@
 /// The traffic time series of one subject, such as a pool.
-package struct TrafficCourse: Sendable, Equatable {
+package struct TrafficTimeSeries: Sendable, Equatable {
     /// The traffic during one step.
     package struct Point: Sendable, Equatable {
         package var step: UInt64
         /// The traffic per minute.
-        package var tally: Tally
+        package var tally: TrafficStats
 
-        package init() { self.init(step: 0, tally: Tally()) }
+        package init() { self.init(step: 0, tally: TrafficStats()) }
 
-        package init(step: UInt64, tally: Tally) {
+        package init(step: UInt64, tally: TrafficStats) {
             self.step = step
             self.tally = tally
         }
@@ -21,21 +21,21 @@ package struct TrafficCourse: Sendable, Equatable {
     /// The data points, oldest first.
     package var points: [Point] = []
 
-    package init(_ subject: TallySubject) {
+    package init(_ subject: TrafficSubject) {
         pool = subject.kind == .node ? nil : subject.name
         backend = subject.part.isEmpty ? nil : subject.part
     }
 }
 
 /// The time series of several subjects, which can be summed across nodes.
-package struct Courses: Sendable, Equatable {
+package struct TimeSeriesSet: Sendable, Equatable {
     /// One time series per subject.
-    package var list: [TrafficCourse] = []
+    package var list: [TrafficTimeSeries] = []
 
     package init() {}
 
     /// Adds another node's time series point by point.
-    package mutating func add(_ other: Courses) {
+    package mutating func add(_ other: TimeSeriesSet) {
         for course in other.list {
             guard let index = list.firstIndex(where: { $0.pool == course.pool && $0.backend == course.backend }) else {
                 list.append(course)
@@ -50,8 +50,8 @@ package struct Courses: Sendable, Equatable {
         for index in list.indices { list[index].points.removeAll { $0.step >= step } }
     }
 
-    private static func sum(_ one: [TrafficCourse.Point], _ other: [TrafficCourse.Point]) -> [TrafficCourse.Point] {
-        var sum: [TrafficCourse.Point] = []
+    private static func sum(_ one: [TrafficTimeSeries.Point], _ other: [TrafficTimeSeries.Point]) -> [TrafficTimeSeries.Point] {
+        var sum: [TrafficTimeSeries.Point] = []
         var (one, other) = (one[...], other[...])
         while let first = one.first, let second = other.first {
             if first.step == second.step {
@@ -68,11 +68,11 @@ package struct Courses: Sendable, Equatable {
     }
 }
 
-extension Courses: Packable {
+extension TimeSeriesSet: Packable {
     package mutating func pack(_ packer: inout Packer) { packer.list(&list) }
 }
 
-extension TrafficCourse: Packable {
+extension TrafficTimeSeries: Packable {
     package init() { self.init(.node) }
 
     package mutating func pack(_ packer: inout Packer) {
@@ -82,7 +82,7 @@ extension TrafficCourse: Packable {
     }
 }
 
-extension TrafficCourse.Point: Packable {
+extension TrafficTimeSeries.Point: Packable {
     package mutating func pack(_ packer: inout Packer) {
         packer.number(&step)
         tally.pack(&packer)

@@ -2,7 +2,7 @@
 ///
 /// Steps are packed: a thousand backends take about 8 KB, and idle ones take nothing. They are numbered by the wall
 /// clock, so the steps of different nodes can be summed.
-package struct History: Sendable {
+package struct TrafficHistory: Sendable {
     /// The length of a step in seconds.
     package static let stepSeconds = 5
     package static let stepsMax = 180
@@ -24,7 +24,7 @@ package struct History: Sendable {
     }
 
     /// The consecutive steps during which a subject exists.
-    private struct Stay: Sendable {
+    private struct Lifetime: Sendable {
         /// The ID by which steps refer to the lifetime.
         ///
         /// Later lifetimes have higher IDs.
@@ -44,12 +44,12 @@ package struct History: Sendable {
 
     private var steps: [Step] = []
     /// Sorted by ID.
-    private var stays: [Stay] = []
+    private var stays: [Lifetime] = []
     private var nextStay = 0
     /// The node and pool subjects, by lifetime ID.
-    private var heads: [Int: TallySubject] = [:]
+    private var heads: [Int: TrafficSubject] = [:]
     /// The most recent subjects and their lifetime IDs.
-    private var present: (subjects: SubjectList, stays: [Int])?
+    private var present: (subjects: TrafficSubjectList, stays: [Int])?
 
     package init() {}
 
@@ -57,7 +57,7 @@ package struct History: Sendable {
     package var last: UInt64? { steps.last?.number }
 
     /// Bytes that the steps and their subjects take.
-    var byteCount: Int { steps.reduce(stays.count * MemoryLayout<Stay>.stride) { $0 + $1.bytes.count } }
+    var byteCount: Int { steps.reduce(stays.count * MemoryLayout<Lifetime>.stride) { $0 + $1.bytes.count } }
 
     /// Adds the traffic of a step.
     ///
@@ -65,14 +65,14 @@ package struct History: Sendable {
     ///   - tallies: The traffic per minute.
     ///   - subjects: The subject of each element of `tallies`.
     ///   - number: The step's number; an existing step is left unchanged.
-    package mutating func add(_ tallies: some Sequence<Tally>, of subjects: SubjectList, step number: UInt64) {
+    package mutating func add(_ tallies: some Sequence<TrafficStats>, of subjects: TrafficSubjectList, step number: UInt64) {
         // Remove future steps after the wall clock was set back.
         if let last, last > number { removeSteps(after: number) }
         guard last != number else { return }
         if steps.count >= Self.stepsMax { steps.removeFirst(steps.count - Self.stepsMax + 1) }
         let numbers = present.flatMap { $0.subjects === subjects ? $0.stays : nil } ?? note(subjects, at: number)
         present = (subjects, numbers)
-        let row = TallyRow(entries: zip(numbers, tallies).filter { $0.1 != Tally() }.sorted { $0.0 < $1.0 })
+        let row = CounterRow(entries: zip(numbers, tallies).filter { $0.1 != TrafficStats() }.sorted { $0.0 < $1.0 })
         steps.append(Step(number: number, bytes: Packer.bytes(row)))
         let oldest = steps[0].number
         removeStays { $0.end <= oldest }
@@ -81,13 +81,13 @@ package struct History: Sendable {
     /// Ends the lifetimes of removed subjects and starts those of new ones.
     ///
     /// Returns the IDs of all current ones.
-    private mutating func note(_ subjects: SubjectList, at step: UInt64) -> [Int] {
+    private mutating func note(_ subjects: TrafficSubjectList, at step: UInt64) -> [Int] {
         var lasting = [Int: Int](minimumCapacity: subjects.recorded)
         for index in stays.indices where stays[index].end == .max { lasting[stays[index].hash] = index }
         let numbers = subjects.hashes.prefix(subjects.recorded).enumerated().map { place, hash in
             if let index = lasting.removeValue(forKey: hash) { return stays[index].number }
             defer { nextStay += 1 }
-            stays.append(Stay(number: nextStay, hash: hash, first: step))
+            stays.append(Lifetime(number: nextStay, hash: hash, first: step))
             if place < subjects.heads.count { heads[nextStay] = subjects.heads[place] }
             return nextStay
         }
@@ -103,7 +103,7 @@ package struct History: Sendable {
         present = nil
     }
 
-    private mutating func removeStays(where isOver: (Stay) -> Bool) {
+    private mutating func removeStays(where isOver: (Lifetime) -> Bool) {
         for stay in stays where isOver(stay) { heads[stay.number] = nil }
         stays.removeAll(where: isOver)
     }
@@ -115,26 +115,26 @@ package struct History: Sendable {
     ///   - number: The last step that the caller already has.
     ///   - shift: The offset added to step numbers to compensate for clock skew.
     /// - Returns: The steps after `number`.
-    package func courses(of backend: TallySubject?, after number: UInt64, shift: Int64 = 0) -> Courses {
+    package func courses(of backend: TrafficSubject?, after number: UInt64, shift: Int64 = 0) -> TimeSeriesSet {
         let hash = backend?.hashValue
         let wanted = stays.compactMap { stay in
             (backend == nil ? heads[stay.number] : stay.hash == hash ? backend : nil).map { (stay: stay, subject: $0) }
         }
-        var indices: [TallySubject: Int] = [:]
-        var courses = Courses()
+        var indices: [TrafficSubject: Int] = [:]
+        var courses = TimeSeriesSet()
         for step in steps {
             let place = Int64(clamping: step.number) &+ shift
             guard place > 0, place > Int64(clamping: number) else { continue }
             let there = wanted.filter { $0.stay.first <= step.number && step.number < $0.stay.end }
             guard let last = there.last else { continue }
-            var entries = TallyRow.entries(in: step.bytes, through: last.stay.number)[...]
+            var entries = CounterRow.entries(in: step.bytes, through: last.stay.number)[...]
             for (stay, subject) in there {
                 if indices[subject] == nil {
                     indices[subject] = courses.list.count
-                    courses.list.append(TrafficCourse(subject))
+                    courses.list.append(TrafficTimeSeries(subject))
                 }
                 entries = entries.drop { $0.stay < stay.number }
-                let tally = entries.first.flatMap { $0.stay == stay.number ? $0.tally : nil } ?? Tally()
+                let tally = entries.first.flatMap { $0.stay == stay.number ? $0.tally : nil } ?? TrafficStats()
                 courses.list[indices[subject] ?? 0].points.append(.init(step: UInt64(place), tally: tally))
             }
         }
@@ -143,8 +143,8 @@ package struct History: Sendable {
 }
 
 /// The nonzero counters of one step, sorted by lifetime ID.
-private struct TallyRow: Packable {
-    var entries: [(stay: Int, tally: Tally)] = []
+private struct CounterRow: Packable {
+    var entries: [(stay: Int, tally: TrafficStats)] = []
     /// Decoding stops after this lifetime ID.
     var lastWanted = Int.max
 
@@ -152,7 +152,7 @@ private struct TallyRow: Packable {
         var (count, stay) = (entries.count, 0)
         packer.number(&count)
         for index in 0..<count {
-            var (distance, tally) = packer.isReading ? (0, Tally()) : (entries[index].stay - stay, entries[index].tally)
+            var (distance, tally) = packer.isReading ? (0, TrafficStats()) : (entries[index].stay - stay, entries[index].tally)
             packer.number(&distance)
             stay += distance
             guard stay <= lastWanted else { return }
@@ -161,8 +161,8 @@ private struct TallyRow: Packable {
         }
     }
 
-    static func entries(in bytes: [UInt8], through stay: Int) -> [(stay: Int, tally: Tally)] {
-        var row = TallyRow(lastWanted: stay)
+    static func entries(in bytes: [UInt8], through stay: Int) -> [(stay: Int, tally: TrafficStats)] {
+        var row = CounterRow(lastWanted: stay)
         return Packer.read(bytes, into: &row) ? row.entries : []
     }
 }

@@ -7,7 +7,7 @@ package struct ListenerReport: Sendable, Equatable, Codable {
     /// Whether clients speak TLS.
     package var isSecure = false
     /// Connection counters: accepted connections count as requests, and rejected or unanswered ones as failures.
-    package var traffic = Tally()
+    package var traffic = TrafficStats()
     /// A description of the listener's client limits.
     package var limit: String?
     package var routes: [RouteReport] = []
@@ -99,7 +99,7 @@ package struct RouteReport: Sendable, Equatable, Codable {
     /// The matched requests.
     ///
     /// The other counters are unused.
-    package var traffic = Tally()
+    package var traffic = TrafficStats()
     /// Requests matched on the local node since the last reload; nil for routes after the last one with a match.
     package var requests: Int?
 

@@ -1,5 +1,5 @@
 /// A request for another member's statistics.
-package struct MemberQuestion: Packable, Sendable, Equatable {
+package struct StatisticsQuery: Packable, Sendable, Equatable {
     package enum Content: UInt8, Sendable {
         /// Requests a ``NodeReport``.
         case numbers = 1
@@ -23,7 +23,7 @@ package struct MemberQuestion: Packable, Sendable, Equatable {
 
     package init() {}
 
-    package init(_ content: Content, backend: TallySubject? = nil, after: UInt64 = 0, clock: UInt64 = 0) {
+    package init(_ content: Content, backend: TrafficSubject? = nil, after: UInt64 = 0, clock: UInt64 = 0) {
         code = content.rawValue
         pool = backend?.name
         self.backend = backend?.part
@@ -34,7 +34,7 @@ package struct MemberQuestion: Packable, Sendable, Equatable {
     /// Returns how many steps the requester's clock is ahead of `now`, in Unix milliseconds.
     package func stepsAhead(of now: UInt64) -> Int64 {
         guard clock > 0 else { return 0 }
-        return History.steps(from: now, to: clock)
+        return TrafficHistory.steps(from: now, to: clock)
     }
 
     /// The requested content, or nil if this release does not know the code.

@@ -47,7 +47,7 @@ extension BackendReport: Packable {
     }
 }
 
-extension BackendReport.StandingDecision: Packable {
+extension BackendReport.ActiveOverride: Packable {
     /// An expiry of 0 seconds encodes "never".
     package mutating func pack(_ packer: inout Packer) {
         packer.text(&origin)
@@ -96,7 +96,7 @@ extension CertificateInUse: Packable {
     }
 }
 
-extension OriginFault: Packable {
+extension OriginDiagnostic: Packable {
     package mutating func pack(_ packer: inout Packer) {
         packer.text(&origin)
         packer.text(&level)

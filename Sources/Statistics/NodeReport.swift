@@ -3,7 +3,7 @@
 /// The data plane fills it in for the admin API, metrics, `apus top`, the dashboard and other members. Properties under
 /// "Local node only" are not sent to other members.
 package struct NodeReport: Sendable, Equatable {
-    package var traffic = Tally()
+    package var traffic = TrafficStats()
     /// The pools in configuration order.
     package var pools: [PoolReport] = []
     /// The listeners in configuration order.
@@ -13,7 +13,7 @@ package struct NodeReport: Sendable, Equatable {
     /// The last messages of the node's log, the oldest first.
     package var messages: [LoggedMessage] = []
     /// The problems in configuration from sources other than the file.
-    package var faults: [OriginFault] = []
+    package var faults: [OriginDiagnostic] = []
 
     // MARK: Local node only
 
@@ -47,7 +47,7 @@ package struct CertificateInUse: Sendable, Equatable, Codable {
     /// The expiry in Unix seconds.
     package var expiry = 0
     /// The members whose certificate has a different expiry.
-    package var elsewhere: [ExpiryElsewhere]?
+    package var elsewhere: [DifferingExpiry]?
 
     private enum CodingKeys: String, CodingKey { case user, file, expiry, elsewhere }
 
@@ -59,7 +59,7 @@ package struct CertificateInUse: Sendable, Equatable, Codable {
         self.expiry = expiry
     }
 
-    package struct ExpiryElsewhere: Sendable, Codable, Equatable {
+    package struct DifferingExpiry: Sendable, Codable, Equatable {
         package var member: String
         package var expiry: Int
 
@@ -68,7 +68,7 @@ package struct CertificateInUse: Sendable, Equatable, Codable {
 }
 
 /// An error or warning in configuration from an external source, such as a container.
-package struct OriginFault: Sendable, Hashable, Codable {
+package struct OriginDiagnostic: Sendable, Hashable, Codable {
     /// Such as `container shop-web-1`.
     package var origin = ""
     /// `error`, or `warning` if the source's routes are still served.

@@ -141,7 +141,7 @@ package struct Packer: Sendable {
     }
 
     package mutating func texts(_ values: inout [String]) {
-        var records = values.map { PackedText(text: $0) }
+        var records = values.map { PackedString(text: $0) }
         list(&records)
         values = records.map(\.text)
     }
@@ -218,7 +218,7 @@ package struct Packer: Sendable {
 }
 
 /// Wraps a string as a list element.
-private struct PackedText: Packable {
+private struct PackedString: Packable {
     var text = ""
 
     mutating func pack(_ packer: inout Packer) { packer.text(&text) }

@@ -14,7 +14,7 @@ package struct PoolReport: Sendable, Equatable {
     /// The number of queued requests.
     package var waiting = 0
     /// The traffic as clients see it, counting each request once regardless of retries.
-    package var traffic = Tally()
+    package var traffic = TrafficStats()
 
     // MARK: Local node only
 

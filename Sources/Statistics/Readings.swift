@@ -1,12 +1,12 @@
 /// A snapshot of a node's traffic counters.
-package struct Reading: Sendable {
+package struct CounterSample: Sendable {
     /// The monotonic time.
     package var time: Duration
-    package var subjects: SubjectList
+    package var subjects: TrafficSubjectList
     /// Each subject's counters since startup.
-    package var counts: TallyList
+    package var counts: PackedTrafficStats
 
-    package init(time: Duration, subjects: SubjectList, counts: TallyList) {
+    package init(time: Duration, subjects: TrafficSubjectList, counts: PackedTrafficStats) {
         self.time = time
         self.subjects = subjects
         self.counts = counts
@@ -15,26 +15,26 @@ package struct Reading: Sendable {
     /// Returns the traffic per minute since an earlier sample.
     ///
     /// New subjects are counted from zero.
-    package func perMinute(since earlier: Reading) -> TallyList {
+    package func perMinute(since earlier: CounterSample) -> PackedTrafficStats {
         let seconds = (time - earlier.time) / .seconds(1)
         guard subjects !== earlier.subjects else {
-            return TallyList(zip(counts, earlier.counts).lazy.map { $0.perMinute(since: $1, seconds: seconds) })
+            return PackedTrafficStats(zip(counts, earlier.counts).lazy.map { $0.perMinute(since: $1, seconds: seconds) })
         }
         var (positions, former) = ([Int: Int](), earlier.counts.makeIterator())
         for hash in earlier.subjects.hashes {
             let position = former.position
-            if former.next() != Tally() { positions[hash] = position }
+            if former.next() != TrafficStats() { positions[hash] = position }
         }
-        return TallyList(
+        return PackedTrafficStats(
             zip(subjects.hashes, counts).lazy.map { hash, count in
-                count.perMinute(since: positions[hash].map { earlier.counts[at: $0] } ?? Tally(), seconds: seconds)
+                count.perMinute(since: positions[hash].map { earlier.counts[at: $0] } ?? TrafficStats(), seconds: seconds)
             }
         )
     }
 }
 
 /// Computes current traffic rates from the counter samples of the last few seconds.
-package struct Readings: Sendable {
+package struct TrafficRateMeter: Sendable {
     /// The window over which rates are measured.
     ///
     /// A shorter one would be too noisy.
@@ -42,49 +42,49 @@ package struct Readings: Sendable {
     /// How much shorter the window may be, to allow for sampling jitter.
     private static let tolerance = Duration.milliseconds(500)
 
-    private var readings: [Reading] = []
+    private var readings: [CounterSample] = []
     /// The current traffic per minute, in the order of the last sample's subjects.
-    package private(set) var present = TallyList()
+    package private(set) var present = PackedTrafficStats()
 
     package init() {}
 
-    package var last: Reading? { readings.last }
+    package var last: CounterSample? { readings.last }
 
-    package mutating func add(_ reading: Reading) {
+    package mutating func add(_ reading: CounterSample) {
         // Only the newest sample outside the window is needed.
         let start = readings.lastIndex { reading.time - $0.time >= Self.span - Self.tolerance } ?? 0
         readings.removeFirst(min(start, readings.count))
         present =
-            readings.first.map { reading.perMinute(since: $0) } ?? TallyList(reading.counts.lazy.map { _ in Tally() })
+            readings.first.map { reading.perMinute(since: $0) } ?? PackedTrafficStats(reading.counts.lazy.map { _ in TrafficStats() })
         readings.append(reading)
     }
 
     /// Adds the counts of a whole report.
-    package mutating func add(_ counted: CountedTraffic, at time: Duration) {
+    package mutating func add(_ counted: CounterSampleBuilder, at time: Duration) {
         let all = counted.subjects
         let subjects = last.flatMap { $0.subjects.hashes == all.hashes ? $0.subjects : nil } ?? all
-        add(Reading(time: time, subjects: subjects, counts: TallyList(joining: counted.counts)))
+        add(CounterSample(time: time, subjects: subjects, counts: PackedTrafficStats(joining: counted.counts)))
     }
 
     /// Replaces the counters in the most recently added report with the current rates.
     package func putRates(into report: inout NodeReport) {
         var rates = present.makeIterator()
-        report.visitTraffic { _, traffic in traffic = rates.next() ?? Tally() }
+        report.visitTraffic { _, traffic in traffic = rates.next() ?? TrafficStats() }
     }
 }
 
 /// Collects a report's counters incrementally.
-package struct CountedTraffic: Sendable {
+package struct CounterSampleBuilder: Sendable {
     /// The subject hashes, grouped by kind.
-    private var hashes = [[Int]](repeating: [], count: TallySubject.Kind.allCases.count)
-    fileprivate var counts = [TallyList](repeating: TallyList(), count: TallySubject.Kind.allCases.count)
-    private var pools: [TallySubject] = []
+    private var hashes = [[Int]](repeating: [], count: TrafficSubject.Kind.allCases.count)
+    fileprivate var counts = [PackedTrafficStats](repeating: PackedTrafficStats(), count: TrafficSubject.Kind.allCases.count)
+    private var pools: [TrafficSubject] = []
 
     package init() {}
 
-    fileprivate var subjects: SubjectList {
-        let recorded = hashes[...TallySubject.Kind.backend.rawValue].reduce(0) { $0 + $1.count }
-        return SubjectList(hashes: hashes.flatMap(\.self), heads: [.node] + pools, recorded: recorded)
+    fileprivate var subjects: TrafficSubjectList {
+        let recorded = hashes[...TrafficSubject.Kind.backend.rawValue].reduce(0) { $0 + $1.count }
+        return TrafficSubjectList(hashes: hashes.flatMap(\.self), heads: [.node] + pools, recorded: recorded)
     }
 
     /// Adds the next pools.
@@ -105,21 +105,21 @@ package struct CountedTraffic: Sendable {
 
 extension NodeReport {
     /// Visits all traffic counters in ``SubjectList`` order.
-    fileprivate mutating func visitTraffic(_ visit: (TallySubject, inout Tally) -> Void) {
+    fileprivate mutating func visitTraffic(_ visit: (TrafficSubject, inout TrafficStats) -> Void) {
         visit(.node, &traffic)
-        for index in pools.indices { visit(TallySubject(.pool, pools[index].name), &pools[index].traffic) }
+        for index in pools.indices { visit(TrafficSubject(.pool, pools[index].name), &pools[index].traffic) }
         for pool in pools.indices {
             for index in pools[pool].backends.indices {
-                let subject = TallySubject(.backend, pools[pool].name, pools[pool].backends[index].name)
+                let subject = TrafficSubject(.backend, pools[pool].name, pools[pool].backends[index].name)
                 visit(subject, &pools[pool].backends[index].traffic)
             }
         }
         for index in listeners.indices {
-            visit(TallySubject(.listener, listeners[index].name), &listeners[index].traffic)
+            visit(TrafficSubject(.listener, listeners[index].name), &listeners[index].traffic)
         }
         for listener in listeners.indices {
             for index in listeners[listener].routes.indices {
-                let subject = TallySubject(.route, listeners[listener].name, "\(index)")
+                let subject = TrafficSubject(.route, listeners[listener].name, "\(index)")
                 visit(subject, &listeners[listener].routes[index].traffic)
             }
         }

@@ -1,4 +1,4 @@
-extension Tally: Codable {
+extension TrafficStats: Codable {
     private enum CodingKeys: String, CodingKey {
         case requests = "requests_per_second"
         case failures = "failures_per_second"
@@ -40,7 +40,7 @@ extension Tally: Codable {
 }
 
 /// Time series as JSON, in parallel arrays as scripts and charts expect.
-package struct CoursesDocument: Encodable {
+package struct TimeSeriesDocument: Encodable {
     private struct Entry: Encodable {
         var pool: String?
         var backend: String?
@@ -61,7 +61,7 @@ package struct CoursesDocument: Encodable {
         }
     }
 
-    private var stepSeconds = History.stepSeconds
+    private var stepSeconds = TrafficHistory.stepSeconds
     private var courses: [Entry]
 
     private enum CodingKeys: String, CodingKey {
@@ -69,13 +69,13 @@ package struct CoursesDocument: Encodable {
         case stepSeconds = "step_seconds"
     }
 
-    package init(_ courses: Courses) {
+    package init(_ courses: TimeSeriesSet) {
         self.courses = courses.list.map { course in
             let tallies = course.points.map(\.tally)
             return Entry(
                 pool: course.pool,
                 backend: course.backend,
-                times: course.points.map { ($0.step &+ 1) &* UInt64(History.stepSeconds) },
+                times: course.points.map { ($0.step &+ 1) &* UInt64(TrafficHistory.stepSeconds) },
                 requests: tallies.map(\.requestsPerSecond),
                 failures: tallies.map(\.failuresPerSecond),
                 inFlight: tallies.map(\.inFlight),

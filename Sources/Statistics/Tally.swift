@@ -2,7 +2,7 @@
 ///
 /// A value holds either totals since startup or per-minute rates from ``perMinute(since:seconds:)``. Nodes exchange
 /// rates so that they can be summed. A value without durations is small, for the sake of thousands of idle backends.
-package struct Tally: Sendable, Equatable {
+package struct TrafficStats: Sendable, Equatable {
     /// The upper bounds of the duration buckets in microseconds.
     ///
     /// A final bucket counts longer durations.
@@ -16,7 +16,7 @@ package struct Tally: Sendable, Equatable {
     /// Percentiles decoded from JSON, which has no buckets.
     ///
     /// In microseconds, or 0 if unknown.
-    private struct Stated: Equatable {
+    private struct Percentiles: Equatable {
         var median: UInt32 = 0
         var slowest: UInt32 = 0
     }
@@ -27,7 +27,7 @@ package struct Tally: Sendable, Equatable {
     package var requests: UInt32 = 0
     package var failures: UInt32 = 0
     package var inFlight: UInt32 = 0
-    private var stated = Stated()
+    private var stated = Percentiles()
     /// Request counts per duration bucket, including the overflow bucket; empty if all are 0.
     private var durations: [UInt32] = []
 
@@ -56,18 +56,18 @@ package struct Tally: Sendable, Equatable {
 
     private func count(of bound: Int) -> UInt32 { durations.isEmpty ? 0 : durations[bound] }
 
-    package static func + (one: Tally, other: Tally) -> Tally {
+    package static func + (one: TrafficStats, other: TrafficStats) -> TrafficStats {
         var sum = one
         sum += other
         return sum
     }
 
-    package static func += (sum: inout Tally, other: Tally) {
+    package static func += (sum: inout TrafficStats, other: TrafficStats) {
         sum.requests &+= other.requests
         sum.failures &+= other.failures
         sum.inFlight &+= other.inFlight
         // Buckets can be summed, but percentiles cannot.
-        sum.stated = Stated()
+        sum.stated = Percentiles()
         if !other.durations.isEmpty { sum.durations = durations { [sum] in sum.count(of: $0) &+ other.durations[$0] } }
     }
 
@@ -77,14 +77,14 @@ package struct Tally: Sendable, Equatable {
     ///   - earlier: The earlier totals.
     ///   - seconds: The time between the two.
     /// - Returns: The rates, with the current number of requests in flight.
-    package func perMinute(since earlier: Tally, seconds: Double) -> Tally {
+    package func perMinute(since earlier: TrafficStats, seconds: Double) -> TrafficStats {
         let scale = 60 / max(seconds, 0.001)
         func rate(_ count: UInt32, _ before: UInt32) -> UInt32 {
             // A counter that decreased was reset.
             let added = (count &- before) >> 31 == 0 ? count &- before : count
             return UInt32(min(Double(added) * scale, 4e9).rounded())
         }
-        var result = Tally()
+        var result = TrafficStats()
         result.requests = rate(requests, earlier.requests)
         result.failures = rate(failures, earlier.failures)
         result.inFlight = inFlight
@@ -140,7 +140,7 @@ package struct Tally: Sendable, Equatable {
     }
 }
 
-extension Tally: Packable {
+extension TrafficStats: Packable {
     /// Packs the counters with only the range of nonzero buckets, which is usually short.
     package mutating func pack(_ packer: inout Packer) {
         packer.number(&requests)

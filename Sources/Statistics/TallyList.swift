@@ -1,7 +1,7 @@
 /// A packed array of traffic counters, at a tenth of the memory.
 ///
 /// A node may have tens of thousands.
-package struct TallyList: Sequence, Sendable {
+package struct PackedTrafficStats: Sequence, Sendable {
     private var writer = Packer([], isReading: false)
 
     package struct Iterator: IteratorProtocol {
@@ -10,9 +10,9 @@ package struct TallyList: Sequence, Sendable {
         /// The byte offset of the next element; see ``TallyList/subscript(at:)``.
         var position: Int { reader.position }
 
-        package mutating func next() -> Tally? {
+        package mutating func next() -> TrafficStats? {
             guard reader.position < reader.bytes.count else { return nil }
-            var tally = Tally()
+            var tally = TrafficStats()
             tally.pack(&reader)
             return tally
         }
@@ -20,19 +20,19 @@ package struct TallyList: Sequence, Sendable {
 
     init() {}
 
-    package init(_ tallies: some Sequence<Tally>) {
+    package init(_ tallies: some Sequence<TrafficStats>) {
         for tally in tallies { append(tally) }
     }
 
-    init(joining lists: [TallyList]) { writer = Packer(lists.flatMap(\.writer.bytes), isReading: false) }
+    init(joining lists: [PackedTrafficStats]) { writer = Packer(lists.flatMap(\.writer.bytes), isReading: false) }
 
-    mutating func append(_ tally: consuming Tally) { tally.pack(&writer) }
+    mutating func append(_ tally: consuming TrafficStats) { tally.pack(&writer) }
 
     package func makeIterator() -> Iterator { Iterator(reader: Packer(writer.bytes, isReading: true)) }
 
     /// The element at a byte offset obtained from an iterator.
-    subscript(at position: Int) -> Tally {
+    subscript(at position: Int) -> TrafficStats {
         var rest = Iterator(reader: Packer(writer.bytes, isReading: true, position: position))
-        return rest.next() ?? Tally()
+        return rest.next() ?? TrafficStats()
     }
 }

@@ -1,5 +1,5 @@
 /// Identifies what a ``Tally`` value measures, such as a pool or a backend.
-package struct TallySubject: Hashable, Sendable {
+package struct TrafficSubject: Hashable, Sendable {
     /// In the order of a ``SubjectList``.
     package enum Kind: Int, CaseIterable, Sendable {
         case node
@@ -16,7 +16,7 @@ package struct TallySubject: Hashable, Sendable {
     /// The name of the backend, or the number of the route; empty for all others.
     package var part: String
 
-    package static let node = TallySubject(.node)
+    package static let node = TrafficSubject(.node)
 
     package init(_ kind: Kind, _ name: String = "", _ part: String = "") {
         self.kind = kind
@@ -26,17 +26,17 @@ package struct TallySubject: Hashable, Sendable {
 }
 
 /// A node's subjects in counter order: the node, pools, backends, and then those without history.
-package final class SubjectList: Sendable {
+package final class TrafficSubjectList: Sendable {
     /// The subjects' unique hashes.
     ///
     /// Their names would take far more memory.
     let hashes: [Int]
     /// The leading subjects: the node and its pools.
-    let heads: [TallySubject]
+    let heads: [TrafficSubject]
     /// The number of leading subjects that have a history.
     let recorded: Int
 
-    init(hashes: [Int], heads: [TallySubject], recorded: Int) {
+    init(hashes: [Int], heads: [TrafficSubject], recorded: Int) {
         (self.hashes, self.heads, self.recorded) = (hashes, heads, recorded)
     }
 }

@@ -160,7 +160,7 @@ package final class SharedAcceptor: Sendable {
 
     // MARK: On the thread
 
-    private enum Found {
+    private enum PollResult {
         /// There is probably a connection in the queue.
         case connection
         /// No connection came for a while.
@@ -196,7 +196,7 @@ package final class SharedAcceptor: Sendable {
     }
 
     /// Joins the kernel's wait queue until this process is woken for a connection, and leaves the queue.
-    private func waitInLine() -> Found {
+    private func waitInLine() -> PollResult {
         // A newly added watch is last in the queue, and immediately reports connections that are waiting already.
         var event = clinux_event(events: CLINUX_READABLE | CLINUX_EXCLUSIVE, data: UInt64(self.socket))
         guard clinux_epoll_control(self.poller, CLINUX_WATCH, self.socket, &event) == 0 else { return .broken(errno) }
@@ -215,7 +215,7 @@ package final class SharedAcceptor: Sendable {
     /// Polls the accept queue twice.
     ///
     /// A connection that is there both times has not been claimed by another process.
-    private func lookForLeftOvers() -> Found {
+    private func lookForLeftOvers() -> PollResult {
         let first = self.look()
         if case .broken = first { return first }
         self.pause(milliseconds: Self.lookPause)
@@ -223,7 +223,7 @@ package final class SharedAcceptor: Sendable {
         return self.look()
     }
 
-    private func look() -> Found {
+    private func look() -> PollResult {
         var waiting = pollfd(fd: self.socket, events: Int16(POLLIN), revents: 0)
         guard poll(&waiting, 1, 0) > 0 else { return .nothing }
         return waiting.revents == Int16(POLLIN) ? .connection : .broken(EBADF)

@@ -10,7 +10,7 @@ package enum Console {
 
     /// Writes a line to standard output.
     package static func print(_ line: String) {
-        write(PlainText.of(line) + "\n", to: STDOUT_FILENO)
+        write(TextSanitizer.of(line) + "\n", to: STDOUT_FILENO)
     }
 
     /// Writes an unescaped line to stdout, and returns whether it was written completely.
@@ -25,12 +25,12 @@ package enum Console {
 
     /// Writes a line to standard error.
     package static func printError(_ line: String) {
-        write(PlainText.of(line) + "\n", to: STDERR_FILENO)
+        write(TextSanitizer.of(line) + "\n", to: STDERR_FILENO)
     }
 
     /// Writes lines to stderr in one batch, since there may be thousands.
     package static func printErrors(_ lines: [String]) {
-        write(lines.map { PlainText.of($0) + "\n" }.joined(), to: STDERR_FILENO)
+        write(lines.map { TextSanitizer.of($0) + "\n" }.joined(), to: STDERR_FILENO)
     }
 
     @discardableResult

@@ -125,7 +125,7 @@ extension SpanQueue.Outcome {
     ///   - body: The `ExportTraceServiceResponse` of a successful request.
     package init(status: Int, retryAfter: String?, body: [UInt8]) {
         switch status {
-        case 200..<300: self = .taken(refused: PartialSuccess(body).refused)
+        case 200..<300: self = .taken(refused: OTLPPartialSuccess(body).refused)
         case 429, 502, 503, 504: self = .postponed(seconds: retryAfter.flatMap { Int($0) })
         default: self = .refused
         }
@@ -133,7 +133,7 @@ extension SpanQueue.Outcome {
 }
 
 /// The `partial_success` field of an OTLP export response.
-package struct PartialSuccess: Equatable {
+package struct OTLPPartialSuccess: Equatable {
     /// The number of rejected spans.
     package private(set) var refused = 0
     /// The collector's error message.
@@ -143,10 +143,10 @@ package struct PartialSuccess: Equatable {
     ///
     /// Anything else counts as full success.
     package init(_ body: [UInt8]) {
-        var answer = WireReader(body[...])
+        var answer = ProtobufReader(body[...])
         while let (field, value) = answer.next() {
             guard field == 1, case .bytes(let message) = value else { continue }
-            var part = WireReader(message)
+            var part = ProtobufReader(message)
             while let (field, value) = part.next() {
                 switch (field, value) {
                 case (1, .number(let count)): self.refused = Int(clamping: Int64(bitPattern: count))

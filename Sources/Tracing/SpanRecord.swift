@@ -34,7 +34,7 @@ package struct SpanRecord: Sendable {
         fields.append(identifier: context.trace.low)
         fields.append(field: 2, length: 8)
         fields.append(identifier: context.span)
-        if let state { fields.append(field: 3, SpanText.members(of: state)) }
+        if let state { fields.append(field: 3, SpanSanitizer.members(of: state)) }
         if let parent {
             fields.append(field: 4, length: 8)
             fields.append(identifier: parent.span)
@@ -50,7 +50,7 @@ package struct SpanRecord: Sendable {
     // MARK: Attributes and events
 
     package mutating func add(_ name: StaticString, _ text: UnsafeRawBufferPointer) {
-        SpanText.withValid(text) { self.fields?.append(field: 9, attribute: name.bytes, $0) }
+        SpanSanitizer.withValid(text) { self.fields?.append(field: 9, attribute: name.bytes, $0) }
     }
 
     package mutating func add(_ name: StaticString, _ text: String) {
@@ -82,7 +82,7 @@ package struct SpanRecord: Sendable {
         event.append(field: 2, name.bytes)
         for (name, value) in attributes {
             Array(value.utf8).withUnsafeBytes { text in
-                SpanText.withValid(text) { event.append(field: 3, attribute: name.bytes, $0) }
+                SpanSanitizer.withValid(text) { event.append(field: 3, attribute: name.bytes, $0) }
             }
         }
         self.fields?.append(field: 11, message: event)

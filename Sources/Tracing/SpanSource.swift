@@ -1,5 +1,5 @@
 /// Encodes OTLP export requests with this node's resource and instrumentation scope.
-package struct SpanSource: Sendable, Equatable {
+package struct OTLPRequestEncoder: Sendable, Equatable {
     private let resource: [UInt8]
     /// The encoded instrumentation scope of `ScopeSpans`.
     private let scope: [UInt8]

@@ -1,7 +1,7 @@
 import Base
 
 /// Sanitizes request data for use in spans.
-enum SpanText {
+enum SpanSanitizer {
     /// Values are truncated to this many bytes.
     static let limit = 4_096
 
@@ -12,7 +12,7 @@ enum SpanText {
             return
         }
         // Keep one extra byte, so that truncation is detected.
-        var valid = PlainText.shortened(String(decoding: text.prefix(self.limit + 1), as: UTF8.self), to: self.limit)
+        var valid = TextSanitizer.shortened(String(decoding: text.prefix(self.limit + 1), as: UTF8.self), to: self.limit)
         valid.withUTF8 { body(UnsafeRawBufferPointer($0)) }
     }
 

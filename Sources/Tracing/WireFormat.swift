@@ -68,7 +68,7 @@ extension [UInt8] {
 }
 
 /// Decodes Protocol Buffers fields.
-struct WireReader {
+struct ProtobufReader {
     enum Value: Equatable {
         case number(UInt64)
         case bytes(ArraySlice<UInt8>)

@@ -42,7 +42,7 @@ struct AdminOption: ParsableArguments {
     /// On failure, prints the error and exits with 69 if the node is unreachable, otherwise with 1.
     ///
     /// `timeout` applies to connecting and to each read.
-    func ask<Answer>(timeout: Duration = .seconds(5), _ question: (AdminClient) throws -> Answer) throws -> Answer {
+    func ask<Value>(timeout: Duration = .seconds(5), _ question: (AdminClient) throws -> Value) throws -> Value {
         do {
             return try question(client(timeout: timeout))
         } catch let error as AdminClientError {

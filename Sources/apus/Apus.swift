@@ -9,8 +9,8 @@ struct Apus: AsyncParsableCommand {
         version: BuildInfo.version,
         subcommands: [
             RunCommand.self, CheckCommand.self, StatusCommand.self, MembersCommand.self, PoolsCommand.self,
-            DrainCommand.self, UndrainCommand.self, WeightCommand.self, BackendsCommand.self, DecisionsCommand.self,
-            CertificatesCommand.self, NodeCommand.self, ReloadCommand.self, PageCommand.self, TopCommand.self,
+            DrainCommand.self, UndrainCommand.self, WeightCommand.self, BackendsCommand.self, OverridesCommand.self,
+            CertificatesCommand.self, NodeCommand.self, ReloadCommand.self, DashboardCommand.self, TopCommand.self,
             RolloutCommand.self, TailCommand.self, BanCommand.self, UnbanCommand.self, BansCommand.self,
             KeygenCommand.self, PasswdCommand.self, ImportCommand.self, PreparePodCommand.self, DemoCommand.self,
             VersionCommand.self, DemoBackendCommand.self, DemoLoadCommand.self, DemoNodeCommand.self,

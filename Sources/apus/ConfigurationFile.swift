@@ -36,7 +36,7 @@ struct ConfigurationFile: ParsableArguments {
     ///
     /// `isStrict` makes expired or not yet valid certificates an error. `host` describes the instances that share the
     /// file.
-    func load(isStrict: Bool = false, on host: SharedHost = SharedHost()) throws -> Configuration {
+    func load(isStrict: Bool = false, on host: HostInfo = HostInfo()) throws -> Configuration {
         do {
             return try Self.load(path: path, isStrict: isStrict, on: host) { Console.printError($0) }
         } catch {
@@ -49,11 +49,11 @@ struct ConfigurationFile: ParsableArguments {
     static func load(
         path: String,
         isStrict: Bool = false,
-        on shared: SharedHost = SharedHost(),
-        adding part: SharedPart? = nil,
+        on shared: HostInfo = HostInfo(),
+        adding part: SharedFragment? = nil,
         warn: (String) -> Void
-    ) throws(BadConfiguration) -> Configuration {
-        let host = HostSurroundings()
+    ) throws(InvalidConfigurationError) -> Configuration {
+        let host = HostEnvironment()
         let bytes: [UInt8]
         do {
             bytes = try host.bytes(of: path)
@@ -61,9 +61,9 @@ struct ConfigurationFile: ParsableArguments {
             switch error {
             case .directory:
                 let name = path.hasSuffix("/") ? path : path + "/"
-                throw BadConfiguration(["\(path):1:1: error: is a directory; name a file, such as \(name)apus.yaml"])
+                throw InvalidConfigurationError(["\(path):1:1: error: is a directory; name a file, such as \(name)apus.yaml"])
             case .failure(let reason):
-                throw BadConfiguration(["\(path):1:1: error: cannot be read: \(reason)"])
+                throw InvalidConfigurationError(["\(path):1:1: error: cannot be read: \(reason)"])
             }
         }
         do {
@@ -78,14 +78,14 @@ struct ConfigurationFile: ParsableArguments {
                 warn: { warn($0.description) }
             )
         } catch {
-            throw BadConfiguration(self.foreign(bytes, path).map { [$0] } ?? error.errors.map(\.description))
+            throw InvalidConfigurationError(self.foreign(bytes, path).map { [$0] } ?? error.errors.map(\.description))
         }
     }
 
     /// Returns an error that suggests `apus import` if the file is another proxy's configuration.
     private static func foreign(_ bytes: [UInt8], _ path: String) -> String? {
-        let text = Document.text(of: bytes)
-        guard let product = Product.of(text), product != .envoy || text.contains("static_resources") else { return nil }
+        let text = YAMLDocument.text(of: bytes)
+        guard let product = SourceProduct.of(text), product != .envoy || text.contains("static_resources") else { return nil }
         return "\(path):1:1: error: is for \(product.rawValue), not for Apus; "
             + "`apus import \(path) >apus.yaml` converts it"
     }

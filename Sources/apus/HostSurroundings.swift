@@ -3,12 +3,12 @@ import Base
 import Glibc
 
 /// Gives the configuration loader access to the host's files and environment variables.
-struct HostSurroundings: Surroundings {
+struct HostEnvironment: ConfigurationEnvironment {
     var sizeMax = Configuration.fileSizeLimit
 
     func bytes(of path: String) throws(UnreadableFile) -> [UInt8] {
-        do throws(FileFailure) {
-            return try NamedFile(path: path, sizeMax: sizeMax).bytes
+        do throws(FileReadError) {
+            return try FileContents(path: path, sizeMax: sizeMax).bytes
         } catch {
             throw error == .directory ? .directory : .failure(error.text)
         }

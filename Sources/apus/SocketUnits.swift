@@ -23,7 +23,7 @@ struct SocketUnits {
 
     /// The highest instance that is enabled; 1 when none is.
     var highestInstance: Int {
-        self.folders.flatMap { HostSurroundings().paths(matching: "\($0)/apus.target.wants/apus@*.service") }
+        self.folders.flatMap { HostEnvironment().paths(matching: "\($0)/apus.target.wants/apus@*.service") }
             .compactMap { path in
                 path.split(separator: "@").last.flatMap { Int($0.dropLast(".service".count)) }
             }
@@ -37,7 +37,7 @@ struct SocketUnits {
     }
 
     private func has(_ unit: String) -> Bool {
-        self.folders.contains { !HostSurroundings().paths(matching: "\($0)/\(unit)").isEmpty }
+        self.folders.contains { !HostEnvironment().paths(matching: "\($0)/\(unit)").isEmpty }
     }
 
     /// The addresses of stream sockets, by file descriptor name.
@@ -59,14 +59,14 @@ struct SocketUnits {
     private func places(of key: String) -> [String: [Endpoint]] {
         var paths: [String: String] = [:]
         for folder in self.folders {
-            for path in HostSurroundings().paths(matching: "\(folder)/*.socket") {
+            for path in HostEnvironment().paths(matching: "\(folder)/*.socket") {
                 paths[String(path.dropFirst(folder.count + 1))] = path
             }
         }
         var found: [String: [Endpoint]] = [:]
         for (unit, path) in paths where !self.isOff(unit) {
             // Drop-ins apply after the unit, sorted by name.
-            let additions = self.folders.flatMap { HostSurroundings().paths(matching: "\($0)/\(unit).d/*.conf") }
+            let additions = self.folders.flatMap { HostEnvironment().paths(matching: "\($0)/\(unit).d/*.conf") }
                 .sorted { ($0.split(separator: "/").last ?? "") < ($1.split(separator: "/").last ?? "") }
             var name = unit
             var endpoints: [Endpoint] = []
@@ -81,7 +81,7 @@ struct SocketUnits {
     }
 
     private static func lines(of path: String) -> [Substring] {
-        guard let bytes = try? HostSurroundings().bytes(of: path), bytes.count <= self.sizeMax else { return [] }
+        guard let bytes = try? HostEnvironment().bytes(of: path), bytes.count <= self.sizeMax else { return [] }
         return String(decoding: bytes, as: UTF8.self).split(separator: "\n")
     }
 

@@ -25,7 +25,7 @@ struct TokenOption: ParsableArguments {
     /// The default file is used only for local nodes, so its token never leaks to another host.
     ///
     /// - Throws: If an explicitly specified file is invalid.
-    func token(for endpoint: Endpoint) throws(TokenFile.Fault) -> String? {
+    func token(for endpoint: Endpoint) throws(TokenFile.LoadError) -> String? {
         let variable = getenv(Self.variable).map { String(cString: $0) } ?? ""
         if let named = self.path ?? (variable.isEmpty ? nil : variable) { return try TokenFile.read(at: named).first }
         guard endpoint.isOfThisHost, access(Self.standard, R_OK) == 0 else { return nil }

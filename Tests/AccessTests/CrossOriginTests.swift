@@ -3,7 +3,7 @@ import Testing
 @testable import Access
 
 @Suite("CORS")
-struct CrossOriginTests {
+struct CORSRulesTests {
     @Test("a wildcard matches only its own subdomains or ports")
     func patterns() {
         let all = OriginPattern("https://*.example.com")
@@ -18,11 +18,11 @@ struct CrossOriginTests {
         #expect(OriginPattern("https://App.example.com").covers(Array("https://app.example.com".utf8)))
     }
 
-    private func text(_ lines: [CrossOriginRules.Line]) -> [String] { lines.map { "\($0.name): \($0.value)" } }
+    private func text(_ lines: [CORSRules.Line]) -> [String] { lines.map { "\($0.name): \($0.value)" } }
 
     @Test("a response echoes an allowed origin")
     func answers() {
-        let rules = CrossOriginRules(
+        let rules = CORSRules(
             origins: [OriginPattern("https://a.example")],
             exposed: ["x-total"],
             allowsCredentials: true
@@ -35,14 +35,14 @@ struct CrossOriginTests {
         )
         #expect(self.text(rules.answer(to: Array("https://b.example".utf8))) == ["Vary: Origin"])
         #expect(self.text(rules.answer(to: nil)) == ["Vary: Origin"])
-        let open = CrossOriginRules(origins: nil, allowsCredentials: true)
+        let open = CORSRules(origins: nil, allowsCredentials: true)
         #expect(self.text(open.answer(to: nil)) == ["Access-Control-Allow-Origin: *"])
     }
 
     @Test("a preflight response lists what is allowed")
     func preflights() {
         let vary = "Vary: Origin, Access-Control-Request-Method, Access-Control-Request-Headers"
-        let rules = CrossOriginRules(
+        let rules = CORSRules(
             origins: [OriginPattern("https://a.example")],
             methods: ["GET", "PUT"],
             maxAge: 600

@@ -59,30 +59,30 @@ struct PasswordTests {
             bob:\(Self.hashes[1])
             alice:{PLAIN}other
             """
-        let book = try PasswordBook(file: Array(text.utf8))
+        let book = try PasswordTable(file: Array(text.utf8))
         #expect(book.count == 2)
         let password = Array("correct horse".utf8)
-        #expect(book.check(Credentials(user: "alice", password: password)) == .right)
-        #expect(book.check(Credentials(user: "bob", password: password)) == .right)
-        #expect(book.check(Credentials(user: "bob", password: [])) == .wrongPassword)
-        #expect(book.check(Credentials(user: "Bob", password: password)) == .unknownUser)
-        #expect(PasswordBook().check(Credentials(user: "", password: [])) == .unknownUser)
+        #expect(book.check(BasicCredentials(user: "alice", password: password)) == .right)
+        #expect(book.check(BasicCredentials(user: "bob", password: password)) == .right)
+        #expect(book.check(BasicCredentials(user: "bob", password: [])) == .wrongPassword)
+        #expect(book.check(BasicCredentials(user: "Bob", password: password)) == .unknownUser)
+        #expect(PasswordTable().check(BasicCredentials(user: "", password: [])) == .unknownUser)
     }
 
     @Test("an error gives the line number but not the secret", arguments: ["carol", ":x", "carol:hunter2"])
     func badLine(line: String) {
-        let error = #expect(throws: PasswordBook.Fault.self) { try PasswordBook(file: Array("# x\n\(line)\n".utf8)) }
+        let error = #expect(throws: PasswordTable.ParseError.self) { try PasswordTable(file: Array("# x\n\(line)\n".utf8)) }
         #expect(error?.line == 2)
         #expect(error?.text.contains("hunter2") == false)
     }
 
     @Test("credentials are parsed from Authorization")
     func credentials() {
-        let alice = Credentials(user: "alice", password: Array("a:b".utf8))
-        #expect(Credentials(authorization: Array("Basic YWxpY2U6YTpi".utf8)) == alice)
-        #expect(Credentials(authorization: Array("bAsIc  YWxpY2U6YTpi".utf8)) == alice)
+        let alice = BasicCredentials(user: "alice", password: Array("a:b".utf8))
+        #expect(BasicCredentials(authorization: Array("Basic YWxpY2U6YTpi".utf8)) == alice)
+        #expect(BasicCredentials(authorization: Array("bAsIc  YWxpY2U6YTpi".utf8)) == alice)
         for other in ["Basic", "Basic ", "Basic YWxpY2U", "Basic YW=xpY2U6YTpi", "BasicYWxpY2U6YTpi", "Bearer x", ""] {
-            #expect(Credentials(authorization: Array(other.utf8)) == nil, "\(other)")
+            #expect(BasicCredentials(authorization: Array(other.utf8)) == nil, "\(other)")
         }
     }
 }

@@ -1,5 +1,5 @@
 /// Keys and JWTs generated with Python's `cryptography` package.
-enum TokenSamples {
+enum JWTSamples {
     /// The public keys, and a secret one that must not be used.
     static let keys = #"""
         {"keys": [

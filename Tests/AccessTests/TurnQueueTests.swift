@@ -3,10 +3,10 @@ import Testing
 @testable import Access
 
 @Suite("Fair queue")
-struct TurnQueueTests {
+struct FairQueueTests {
     @Test("a busy client does not delay others")
     func turns() {
-        var queue = TurnQueue<String, Int>(limit: 3)
+        var queue = FairQueue<String, Int>(limit: 3)
         #expect((1...4).map { queue.add($0, of: "a") } == [true, true, true, false])
         #expect(queue.add(10, of: "b") && queue.add(20, of: "c") && queue.add(11, of: "b"))
         var done: [Int] = []

@@ -22,9 +22,9 @@ struct ReleasedKeyTests {
             ("cookie", .cookie("id")),
         ]
         for (name, key) in keys {
-            let table = BucketTable(sets: 1)
+            let table = TokenBucketTable(sets: 1)
             let limit = RateLimit(requests: 10, period: .seconds(1), burst: 10, key: key)
-            let limiter = RateLimiterMaker(listener: "web", table: table).make(limit, route: "2")
+            let limiter = LimiterFactory(listener: "web", table: table).make(limit, route: "2")
             let client = RequestClient(address: IPAddress("192.0.2.1"), isSecure: false)
             _ = Sample.withRequest(line: "GET /a HTTP/1.1", fields: ["X-User: u", "Cookie: id=1"]) {
                 limiter?.wait(for: RequestView($0, $1, client: client), now: 1)

@@ -29,8 +29,8 @@ extension Sample {
         var pool = try Configuration.load(yaml: yaml, file: "test.yaml", checkRegex: { _ in nil }).pools[0]
         pool.origin = origin
         return PoolSupervisor(
-            shared: PoolShared(pool: pool, loops: 1, isClustered: true, previous: previous?.shared),
-            surroundings: PoolSurroundings(nodeName: "own", zone: nil, isClustered: true),
+            shared: SharedPool(pool: pool, loops: 1, isClustered: true, previous: previous?.shared),
+            surroundings: PoolEnvironment(nodeName: "own", zone: nil, isClustered: true),
             eventLoop: EmbeddedEventLoop(),
             logger: Logger(label: "test", factory: { _ in SwiftLogNoOpLogHandler() }),
             seed: 1,

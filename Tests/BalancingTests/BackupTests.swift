@@ -19,7 +19,7 @@ struct BackupTests {
     /// The backends picked across many keys, excluding those already tried.
     private func picked(_ table: PickTable, tried: [Int] = []) -> Set<Int> {
         var random = FastGenerator(seed: 1)
-        var set = Tried()
+        var set = TriedIndices()
         for index in tried { set.insert(index) }
         return Set(
             (0..<200 as Range<UInt64>).compactMap { key in
@@ -49,7 +49,7 @@ struct BackupTests {
         #expect(picked(table, tried: [0, 2]) == [1])
         #expect(picked(table, tried: [0, 1, 2]) == [3])
         #expect(picked(table, tried: [0, 1, 2, 3]) == [])
-        var tried = Tried()
+        var tried = TriedIndices()
         for index in [0, 1, 2] { tried.insert(index) }
         #expect(table.hasOther(than: tried))
         tried.insert(3)

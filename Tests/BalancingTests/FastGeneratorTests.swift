@@ -23,19 +23,19 @@ import Testing
     }
 }
 
-@Suite struct TriedTests {
+@Suite struct TriedIndicesTests {
     @Test func remembers_up_to_its_capacity() {
-        var tried = Tried()
+        var tried = TriedIndices()
         #expect(tried.isEmpty)
-        for index in 0..<Tried.capacity { #expect(tried.insert(index * 7) == true) }
-        #expect(tried.count == Tried.capacity)
+        for index in 0..<TriedIndices.capacity { #expect(tried.insert(index * 7) == true) }
+        #expect(tried.count == TriedIndices.capacity)
         #expect(tried.insert(99) == false)
         #expect(!tried.contains(99))
-        for index in 0..<Tried.capacity { #expect(tried.contains(index * 7)) }
+        for index in 0..<TriedIndices.capacity { #expect(tried.contains(index * 7)) }
     }
 
     @Test func remembers_each_backend_once() {
-        var tried = Tried()
+        var tried = TriedIndices()
         tried.insert(3)
         tried.insert(3)
         #expect(tried.count == 1)

@@ -123,7 +123,7 @@ import Testing
     }
 
     @Test func a_maglev_table_is_full_and_even() {
-        let roster = HashRoster.make((0..<100).map { backend("10.0.0.\($0)") }).roster
+        let roster = HashBackendList.make((0..<100).map { backend("10.0.0.\($0)") }).roster
         let table = MaglevTable(roster)
         #expect(table.count == 65_537)
         var counts = [Int](repeating: 0, count: 100)

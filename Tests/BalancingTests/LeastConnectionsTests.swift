@@ -26,7 +26,7 @@ import Testing
             }
         }
         for _ in 0..<20 {
-            let tried = (0..<random.below(Tried.capacity + 1)).map { _ in random.below(weights.count) }
+            let tried = (0..<random.below(TriedIndices.capacity + 1)).map { _ in random.below(weights.count) }
             let scores = weights.indices.map { index in
                 let (inFlight, isUsable) = (pool.backends[index].load.inFlight, pool.backends[index].isUsable)
                 let isOpen = isUsable && inFlight < 12 && !tried.contains(index)

@@ -21,9 +21,9 @@ import Testing
                 #expect(!tried.contains(index))
                 tried.append(index)
                 pool.table.release(index)
-                if tried.count == Tried.capacity { break }
+                if tried.count == TriedIndices.capacity { break }
             }
-            #expect(tried.count == Tried.capacity)
+            #expect(tried.count == TriedIndices.capacity)
         }
     }
 

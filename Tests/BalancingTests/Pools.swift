@@ -24,8 +24,8 @@ final class TestPool {
     var inFlight: [Int] { backends.map(\.load.inFlight) }
 
     /// The next pick, whose request stays in flight.
-    func acquire(key: UInt64 = 0, tried: [Int] = []) -> Pick {
-        var set = Tried()
+    func acquire(key: UInt64 = 0, tried: [Int] = []) -> PickResult {
+        var set = TriedIndices()
         for index in tried { set.insert(index) }
         return table.acquire(key: key, random: &random, tried: set)
     }

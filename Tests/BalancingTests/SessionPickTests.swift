@@ -31,7 +31,7 @@ import Testing
     @Test func aBackendThatWasTriedIsDownOrIsFullHasNoSessions() {
         let backends = [backend("a", usable: false), backend("b", max: 1), backend("c", weight: 0)]
         let table = PickTable(algorithm: .roundRobin, backends: backends)
-        var tried = Tried()
+        var tried = TriedIndices()
         tried.insert(1)
         #expect(!table.acquire(session: 0) && !table.acquire(session: 2) && !table.acquire(session: 1, tried: tried))
         #expect(table.acquire(session: 1))

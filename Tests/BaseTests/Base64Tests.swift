@@ -31,7 +31,7 @@ struct Base64Tests {
 
     @Test("only the canonical encoding is accepted", arguments: 0...33)
     func strictness(count: Int) {
-        var maker = InputMaker(seed: UInt64(count))
+        var maker = FuzzInputGenerator(seed: UInt64(count))
         let bytes = (0..<count).map { _ in UInt8(truncatingIfNeeded: maker.next()) }
         let text = Base64.encode(bytes, as: .url)
         #expect(Base64.decode(text, as: .url) == bytes)

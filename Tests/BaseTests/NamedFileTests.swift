@@ -4,9 +4,9 @@ import Glibc
 import Testing
 
 @Suite("Reading file contents")
-struct NamedFileTests {
+struct FileContentsTests {
     /// A temporary directory, removed after the test.
-    private final class Folder {
+    private final class TestDirectory {
         let path: String
 
         init() throws {
@@ -26,9 +26,9 @@ struct NamedFileTests {
         }
     }
 
-    private func failure(_ path: String, isRegular: Bool = false) -> FileFailure? {
-        do throws(FileFailure) {
-            _ = try NamedFile(path: path, sizeMax: 100, isRegular: isRegular, writerPatience: 1)
+    private func failure(_ path: String, isRegular: Bool = false) -> FileReadError? {
+        do throws(FileReadError) {
+            _ = try FileContents(path: path, sizeMax: 100, isRegular: isRegular, writerPatience: 1)
             return nil
         } catch {
             return error
@@ -37,7 +37,7 @@ struct NamedFileTests {
 
     @Test("unreadable files fail without blocking")
     func endless() throws {
-        let folder = try Folder()
+        let folder = try TestDirectory()
         #expect(self.failure(folder.path) == .directory)
         #expect(self.failure("\(folder.path)/file") == .system(ENOENT))
         #expect(self.failure("\(folder.path)/file")?.isMissing == true)
@@ -49,13 +49,13 @@ struct NamedFileTests {
 
     @Test("an oversized file is read only slightly past the limit")
     func long() throws {
-        let zeros = try NamedFile(path: "/dev/zero", sizeMax: 100)
+        let zeros = try FileContents(path: "/dev/zero", sizeMax: 100)
         #expect((101...65_636).contains(zeros.bytes.count))
     }
 
     @Test("a pipe is read to its end, however late its writer writes")
     func pipe() throws {
-        let folder = try Folder()
+        let folder = try TestDirectory()
         let path = try folder.pipe()
         // A descriptor for both ends opens without waiting.
         let writer = open(path, O_RDWR)
@@ -65,7 +65,7 @@ struct NamedFileTests {
             _ = write(writer, text, text.count)
             close(writer)
         }
-        let file = try NamedFile(path: path, sizeMax: 100, writerPatience: 1)
+        let file = try FileContents(path: path, sizeMax: 100, writerPatience: 1)
         #expect(file.bytes == text)
         #expect(file.status.st_mode & S_IFMT == S_IFIFO)
     }

@@ -2,7 +2,7 @@ import Testing
 
 @testable import Base
 
-@Suite("Sanitizing untrusted text") struct PlainTextTests {
+@Suite("Sanitizing untrusted text") struct TextSanitizerTests {
     @Test(arguments: [
         ("web", "web"), ("", ""), ("Zürich 東京 👩‍💻", "Zürich 東京 👩‍💻"), (#"C:\new"#, #"C:\new"#),
         ("a\nb\r\nc\td", #"a\nb\r\nc\td"#), ("\u{1B}[2J\u{7F}\u{0}", #"\u{1b}[2J\u{7f}\u{0}"#),
@@ -11,22 +11,22 @@ import Testing
         ("\u{FEFF}a\u{E0041}", #"\u{feff}a\u{e0041}"#),
     ])
     func stays_on_its_line_and_in_its_order(text: String, shown: String) {
-        #expect(PlainText.of(text) == shown)
+        #expect(TextSanitizer.of(text) == shown)
     }
 
     @Test func invalid_UTF8_is_replaced() {
         let text = String(decoding: [0x61, 0xFF, 0x9B, 0x62] as [UInt8], as: UTF8.self)
-        #expect(PlainText.of(text) == "a\u{FFFD}\u{FFFD}b")
+        #expect(TextSanitizer.of(text) == "a\u{FFFD}\u{FFFD}b")
     }
 
     @Test func is_shortened_between_characters_and_says_so() {
         let shortened = ["", "", "", "…", "a…", "a…", "aé…", "aé€b"]
-        #expect((0...7).map { PlainText.shortened("aé€b", to: $0) } == shortened)
-        #expect((0...7).map { PlainText.of("aé€b", bytesMax: $0) } == shortened)
+        #expect((0...7).map { TextSanitizer.shortened("aé€b", to: $0) } == shortened)
+        #expect((0...7).map { TextSanitizer.of("aé€b", bytesMax: $0) } == shortened)
     }
 
     @Test func keeps_its_escapes_whole() {
-        let shortened = (8...13).map { PlainText.of("ab\u{1B}\n[2J", bytesMax: $0) }
+        let shortened = (8...13).map { TextSanitizer.of("ab\u{1B}\n[2J", bytesMax: $0) }
         #expect(shortened == ["ab…", "ab…", "ab…", #"ab\u{1b}…"#, #"ab\u{1b}…"#, #"ab\u{1b}\n[2J"#])
     }
 }

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Base
 
-@Suite("Sanitizing random text") struct PlainTextTrials {
+@Suite("Sanitizing random text") struct TextSanitizerFuzzTests {
     private static let pieces = [
         "a", " ", "\n", "\r", "\t", "\u{1B}[2J", "\u{9B}", "\\", "é", "👩‍💻", "\u{202E}", "\u{2028}", "\u{200D}",
         "\u{301}", "\0", "\u{FFFD}",
@@ -12,7 +12,7 @@ import Testing
     @Test func stays_on_its_line_and_gives_no_orders() async throws {
         try await tryInputs(1_000) { maker in
             let text = maker.text(of: Self.pieces, below: 12)
-            let plain = PlainText.of(text)
+            let plain = TextSanitizer.of(text)
             let isPlain = plain.unicodeScalars.allSatisfy { scalar in
                 switch scalar.properties.generalCategory {
                 case .control, .lineSeparator, .paragraphSeparator: false
@@ -21,12 +21,12 @@ import Testing
                 }
             }
             try #require(isPlain, "\(text.debugDescription)")
-            try #require(PlainText.of(plain) == plain, "\(text.debugDescription)")
-            let length = PlainText.mark.utf8.count + maker.below(plain.utf8.count + 3)
-            let short = PlainText.of(text, bytesMax: length)
+            try #require(TextSanitizer.of(plain) == plain, "\(text.debugDescription)")
+            let length = TextSanitizer.mark.utf8.count + maker.below(plain.utf8.count + 3)
+            let short = TextSanitizer.of(text, bytesMax: length)
             // An escape has nine bytes at most.
             try #require(short.utf8.count <= length && short.utf8.count > min(length, plain.utf8.count) - 9)
-            try #require(short == plain || short.hasSuffix(PlainText.mark))
+            try #require(short == plain || short.hasSuffix(TextSanitizer.mark))
             try #require(short == plain || plain.unicodeScalars.starts(with: short.unicodeScalars.dropLast()))
         }
     }

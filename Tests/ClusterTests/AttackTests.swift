@@ -5,7 +5,7 @@ import Testing
 @testable import Cluster
 
 @Suite("Attackers", .timeLimit(.minutes(3)))
-struct AttackTests {
+struct SimulatedAttackerTests {
     /// The state that only members may change.
     private func state(_ node: TestNode) async -> [String] {
         let report = await node.service.report()
@@ -26,11 +26,11 @@ struct AttackTests {
 
     @Test("random and oversized packets are counted and rarely logged, and change no state")
     func randomPackets() async throws {
-        let folder = try Folder()
+        let folder = try TestStateDirectory()
         let node = try TestNode("one", security: folder.writeKeys(1))
         let place = try await node.start()
-        let wire = try await Wire.open()
-        var generator = NumberedGenerator(state: 1)
+        let wire = try await RecordingUDPRelay.open()
+        var generator = DeterministicGenerator(state: 1)
         try await withNodes([node]) {
             let before = await self.state(node)
             for index in 0..<300 {
@@ -52,9 +52,9 @@ struct AttackTests {
 
     @Test("replayed packets change no state and get no response, even behind NAT")
     func replayedPackets() async throws {
-        let folder = try Folder()
+        let folder = try TestStateDirectory()
         let security = try folder.writeKeys(1)
-        let wire = try await Wire.open()
+        let wire = try await RecordingUDPRelay.open()
         let one = try TestNode("one", security: security)
         let seed = try await one.start()
         // All packets from `one` to `two` pass through the relay.
@@ -85,7 +85,7 @@ struct AttackTests {
 
     @Test("a connection with another protocol or an oversized frame is closed")
     func foreignConnections() async throws {
-        let folder = try Folder()
+        let folder = try TestStateDirectory()
         let node = try TestNode("one", security: folder.writeKeys(1))
         let place = try await node.start()
         try await withNodes([node]) {
@@ -99,7 +99,7 @@ struct AttackTests {
                 ("fault=malformed", [0, 0, 0, 4] + Array("APUS".utf8)),
             ]
             for (line, bytes) in speeches {
-                let stream = try await Stream.connect(to: place)
+                let stream = try await RawGossipConnection.connect(to: place)
                 try await stream.send(bytes)
                 try await stream.isClosed.until { $0 }
                 try await node.log.until(line)
@@ -111,15 +111,15 @@ struct AttackTests {
 
     @Test("idle connections time out or are evicted, so members can still connect")
     func silentConnections() async throws {
-        let folder = try Folder()
+        let folder = try TestStateDirectory()
         let security = try folder.writeKeys(1)
         // The other node must connect before the idle connections time out, even on a busy machine.
         var gossip = TestNode.gossip
         gossip.exchangeTimeout = .seconds(8)
         let one = try TestNode("one", security: security, gossip: gossip)
         let seed = try await one.start()
-        var streams: [Stream] = []
-        for _ in 0..<StreamServer.connectionsMax { streams.append(try await Stream.connect(to: seed)) }
+        var streams: [RawGossipConnection] = []
+        for _ in 0..<GossipTCPServer.connectionsMax { streams.append(try await RawGossipConnection.connect(to: seed)) }
         let two = try TestNode("two", seeds: [seed], security: security)
         try await two.start()
         try await withNodes([one, two]) {
@@ -133,7 +133,7 @@ struct AttackTests {
 
     @Test("a replayed request is rejected")
     func replayedRequests() async throws {
-        let folder = try Folder()
+        let folder = try TestStateDirectory()
         let security = try folder.writeKeys(1)
         guard case .keyFile(let path) = security else { return }
         let ring = try KeyFile.read(at: path)
@@ -148,7 +148,7 @@ struct AttackTests {
         let frame = Array(FrameBuffer.encode(request.frame, allocator: ByteBufferAllocator()).readableBytesView)
         try await withNodes([one]) {
             for _ in 0..<2 {
-                let stream = try await Stream.connect(to: seed)
+                let stream = try await RawGossipConnection.connect(to: seed)
                 try await stream.send(frame)
                 try await stream.isClosed.until { $0 }
             }

@@ -9,7 +9,7 @@ import Testing
 struct CertificateTests {
     @Test("members with the cluster key can fetch certificates and are notified of changes")
     func exchange() async throws {
-        let folder = try Folder()
+        let folder = try TestStateDirectory()
         let security = try folder.writeKeys(1)
         let one = try TestNode("one", security: security)
         let two = try TestNode("two", seeds: [try await one.start()], security: security)

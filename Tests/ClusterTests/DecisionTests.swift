@@ -4,9 +4,9 @@ import Testing
 @testable import Cluster
 
 @Suite("Backend overrides in a cluster", .timeLimit(.minutes(3)))
-struct DecisionTests {
-    private let weight = Decision.Subject(pool: "api", backend: "10.0.0.1:80", property: .weight)
-    private let drain = Decision.Subject(pool: "api", backend: "10.0.0.1:80", property: .drain)
+struct ClusterOverrideTests {
+    private let weight = BackendOverride.Subject(pool: "api", backend: "10.0.0.1:80", property: .weight)
+    private let drain = BackendOverride.Subject(pool: "api", backend: "10.0.0.1:80", property: .drain)
 
     @Test("an override applies locally at once and then on all nodes")
     func reachAll() async throws {
@@ -29,7 +29,7 @@ struct DecisionTests {
 
     @Test("a node keeps its overrides across a restart")
     func outliveRestart() async throws {
-        let folder = try Folder()
+        let folder = try TestStateDirectory()
         let before = try TestNode("one", stateDirectory: folder.path)
         try await before.start()
         await before.service.decide(self.weight, value: 3)
@@ -47,7 +47,7 @@ struct DecisionTests {
 
     @Test("after a full restart, one node's saved overrides reach all nodes")
     func outliveAll() async throws {
-        let folder = try Folder()
+        let folder = try TestStateDirectory()
         let before = try TestNode("one", stateDirectory: folder.path)
         try await before.start()
         await before.service.decide(self.drain, value: 1)
@@ -61,7 +61,7 @@ struct DecisionTests {
 
     @Test("a corrupt file is moved aside and logged, and the node runs without it")
     func surviveDamage() async throws {
-        let folder = try Folder()
+        let folder = try TestStateDirectory()
         try folder.write("overrides-one.txt", "apus overrides 1\ndrain 1 5.0 - one api b\nend 1 0\n")
         let node = try TestNode("one", stateDirectory: folder.path)
         try await node.start()

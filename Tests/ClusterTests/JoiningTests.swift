@@ -29,7 +29,7 @@ struct JoiningTests {
         two.load.withLockedValue {
             $0 = LoadReport(counts: [.init(key: key, inFlight: 5)], inFlight: 5, connections: 9, accepted: 11)
         }
-        two.opinions.withLockedValue { $0 = [Opinion(key: key, isUp: true, streak: 3, ageMilliseconds: 10)] }
+        two.opinions.withLockedValue { $0 = [HealthReport(key: key, isUp: true, streak: 3, ageMilliseconds: 10)] }
         try await two.start()
         try await three.start()
         try await withNodes([one, two, three]) {
@@ -79,7 +79,7 @@ struct JoiningTests {
             let key = BackendKey(rawValue: 7)
             for streak in 1...3 as ClosedRange<UInt16> {
                 two.opinions.withLockedValue {
-                    $0 = [Opinion(key: key, isUp: streak != 2, streak: streak, ageMilliseconds: 0)]
+                    $0 = [HealthReport(key: key, isUp: streak != 2, streak: streak, ageMilliseconds: 0)]
                 }
                 two.service.opinionsChanged()
                 try await one.told.until { told in

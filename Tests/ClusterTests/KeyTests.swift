@@ -7,7 +7,7 @@ import Testing
 struct KeyTests {
     @Test("a node with the wrong key cannot join and stays unknown")
     func wrongKey() async throws {
-        let folder = try Folder()
+        let folder = try TestStateDirectory()
         let one = try TestNode("one", security: folder.writeKeys(1))
         let seed = try await one.start()
         let stranger = try TestNode("two", seeds: [seed], security: folder.writeKeys(2, name: "other.key"))
@@ -25,7 +25,7 @@ struct KeyTests {
 
     @Test("a key mismatch is logged once by the node and once by each member")
     func saysOnce() async throws {
-        let folder = try Folder()
+        let folder = try TestStateDirectory()
         let security = try folder.writeKeys(1)
         let members = [try TestNode("one", security: security), try TestNode("two", security: security)]
         let seeds = [try await members[0].start(), try await members[1].start()]
@@ -44,7 +44,7 @@ struct KeyTests {
 
     @Test("a node without a key or with another cluster name cannot join")
     func otherCluster() async throws {
-        let folder = try Folder()
+        let folder = try TestStateDirectory()
         let security = try folder.writeKeys(1)
         let one = try TestNode("one", security: security)
         let seed = try await one.start()
@@ -65,7 +65,7 @@ struct KeyTests {
 
     @Test("keys can be rotated while the cluster runs")
     func rotate() async throws {
-        let folder = try Folder()
+        let folder = try TestStateDirectory()
         let keys = try ["one.key", "two.key", "three.key"].map { try folder.writeKeys(1, name: $0) }
         // Avoid false failures, even on a busy machine.
         var patient = TestNode.gossip
@@ -79,7 +79,7 @@ struct KeyTests {
         let nodes = [one, two, three]
         try await withNodes(nodes) {
             try await one.untilOthers("two", "three")
-            let subject = Decision.Subject(pool: "api", backend: "b", property: .weight)
+            let subject = BackendOverride.Subject(pool: "api", backend: "b", property: .weight)
             var weight: UInt32 = 0
             for ring in [[1, 2], [2, 1], [2]] as [[UInt64]] {
                 for node in nodes {
@@ -109,7 +109,7 @@ struct KeyTests {
 
     @Test("a bad key file changes nothing")
     func badFile() async throws {
-        let folder = try Folder()
+        let folder = try TestStateDirectory()
         let one = try TestNode("one", security: folder.writeKeys(1))
         try await one.start()
         try await withNodes([one]) {

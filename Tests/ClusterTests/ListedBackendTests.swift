@@ -8,10 +8,10 @@ import Testing
 @testable import Cluster
 
 @Suite("Backends added and removed by operators", .timeLimit(.minutes(3)))
-struct ListedBackendTests {
-    private let one = Decision.Subject(pool: "web", backend: "10.0.0.1:80", property: .presence)
-    private let two = Decision.Subject(pool: "web", backend: "[fd00::2]:80", property: .presence)
-    private let drain = Decision.Subject(pool: "web", backend: "b", property: .drain)
+struct BackendListEntryTests {
+    private let one = BackendOverride.Subject(pool: "web", backend: "10.0.0.1:80", property: .presence)
+    private let two = BackendOverride.Subject(pool: "web", backend: "[fd00::2]:80", property: .presence)
+    private let drain = BackendOverride.Subject(pool: "web", backend: "b", property: .drain)
 
     @Test("a change applies locally at once, then on all nodes, and on new nodes as they join")
     func reachAll() async throws {
@@ -26,23 +26,23 @@ struct ListedBackendTests {
             #expect(second.told.value.additions.map(\.value) == [7])
             #expect(await second.service.decisions().map(\.subject) == [self.one])
             try await first.untilListed([self.one: 7])
-            #expect(await first.service.decide(self.two, value: Decision.removed))
+            #expect(await first.service.decide(self.two, value: BackendOverride.removed))
             #expect(await first.service.decide(self.one, value: nil))
-            try await second.untilListed([self.two: Decision.removed])
+            try await second.untilListed([self.two: BackendOverride.removed])
             try await late.start()
             try await late.told.until { $0.joins == 1 }
             #expect(late.told.value.decisionsWhenJoined.map(\.subject) == [self.two])
         }
-        #expect(await first.service.decide(self.one, value: Decision.removed) == false)
+        #expect(await first.service.decide(self.one, value: BackendOverride.removed) == false)
     }
 
     @Test("additions survive a restart in a separate file")
     func outliveRestart() async throws {
-        let folder = try Folder()
+        let folder = try TestStateDirectory()
         let before = try TestNode("one", stateDirectory: folder.path)
         try await before.start()
         #expect(await before.service.decide(self.one, value: 3))
-        #expect(await before.service.decide(self.two, value: Decision.removed))
+        #expect(await before.service.decide(self.two, value: BackendOverride.removed))
         #expect(await before.service.whenKept(.addition) == nil)
         #expect(folder.names == ["additions-one.txt"])
         _ = await before.service.decide(self.drain, value: 1)
@@ -55,12 +55,12 @@ struct ListedBackendTests {
         let after = try TestNode("one", epoch: 2_000, stateDirectory: folder.path)
         try await after.start()
         try await withNodes([after]) {
-            try await after.untilListed([self.one: 3, self.two: Decision.removed])
+            try await after.untilListed([self.one: 3, self.two: BackendOverride.removed])
             try await after.untilDecided(self.drain, 1)
         }
     }
 
-    private func bytes(_ folder: Folder) throws -> [UInt8] {
+    private func bytes(_ folder: TestStateDirectory) throws -> [UInt8] {
         let file = try #require(fopen("\(folder.path)/additions-one.txt", "r"))
         defer { fclose(file) }
         var bytes = [UInt8](repeating: 0, count: 10_000)
@@ -70,16 +70,16 @@ struct ListedBackendTests {
 
     @Test("on a full disk, the addition applies, the error is logged and the old file survives")
     func fullDisk() async throws {
-        let folder = try Folder()
+        let folder = try TestStateDirectory()
         let node = try TestNode("one", stateDirectory: folder.path)
         try await node.start()
         try await withNodes([node]) {
-            #expect(await node.service.decide(self.one, value: Decision.removed))
+            #expect(await node.service.decide(self.one, value: BackendOverride.removed))
             #expect(await node.service.whenKept(.addition) == nil)
             let old = try self.bytes(folder)
             let path = "\(folder.path)/additions-one.txt"
             try #require(symlink("/dev/full", path + ".new") == 0)
-            #expect(await node.service.decide(self.two, value: Decision.removed))
+            #expect(await node.service.decide(self.two, value: BackendOverride.removed))
             #expect(await node.service.whenKept(.addition) == "\(path): write: No space left on device")
             #expect(try self.bytes(folder) == old)
             // Other overrides are still saved.
@@ -91,7 +91,7 @@ struct ListedBackendTests {
 
     @Test("a corrupt file is moved aside and logged, and lines from a newer release are preserved")
     func otherFiles() async throws {
-        let folder = try Folder()
+        let folder = try TestStateDirectory()
         try folder.write("additions-one.txt", "apus additions 1\nremove 1 5.0 - one web b\nend 1 0\n")
         let node = try TestNode("one", stateDirectory: folder.path)
         try await node.start()
@@ -100,25 +100,25 @@ struct ListedBackendTests {
             #expect(folder.names == ["additions-one.txt.damaged"])
         }
         let lines = [Array("pause 1 5.0 - one web 10.0.0.9:80".utf8)]
-        let text = DecisionText(otherLines: lines).bytes(.addition)
+        let text = OverrideFileContents(otherLines: lines).bytes(.addition)
         try folder.write("additions-one.txt", String(decoding: text, as: UTF8.self))
         let later = try TestNode("one", epoch: 2_000, stateDirectory: folder.path)
         try await later.start()
         try await withNodes([later]) {
-            #expect(await later.service.decide(self.one, value: Decision.removed))
+            #expect(await later.service.decide(self.one, value: BackendOverride.removed))
             #expect(await later.service.whenKept(.addition) == nil)
         }
-        let kept = try DecisionText(self.bytes(folder), .addition)
+        let kept = try OverrideFileContents(self.bytes(folder), .addition)
         #expect(kept.otherLines == lines && kept.decisions.map(\.subject) == [self.one])
     }
 
     @Test("a standalone node saves additions too")
     func standalone() async throws {
-        let folder = try Folder()
+        let folder = try TestStateDirectory()
         let before = try TestNode("one", isAlone: true, stateDirectory: folder.path)
         await before.service.startAlone()
         #expect(await before.service.decide(self.one, value: 2))
-        #expect(await before.service.decide(self.two, value: Decision.removed))
+        #expect(await before.service.decide(self.two, value: BackendOverride.removed))
         #expect(await before.service.decide(self.two, value: nil))
         #expect(await before.service.decide(self.drain, value: 1))
         await before.service.close()
@@ -136,23 +136,23 @@ struct ListedBackendTests {
         let seed = try await asking.start()
         let others = try [TestNode("two", seeds: [seed]), TestNode("three", seeds: [seed])]
         for node in others { try await node.start() }
-        let service = NameList.Service(target: "a", port: 80, priority: 1, weight: 2, addresses: [[10, 0, 0, 1]])
-        let hosts = NameList.Question(.addresses, of: "app")
-        let services = NameList.Question(.services, of: "_http._tcp.app")
+        let service = PeerLookupResult.Service(target: "a", port: 80, priority: 1, weight: 2, addresses: [[10, 0, 0, 1]])
+        let hosts = PeerLookupResult.Question(.addresses, of: "app")
+        let services = PeerLookupResult.Question(.services, of: "_http._tcp.app")
         others[0].names.withLockedValue {
-            $0[hosts] = NameList(age: .seconds(60), addresses: [[10, 0, 0, 1]])
-            $0[services] = NameList(age: .seconds(1), services: [service])
+            $0[hosts] = PeerLookupResult(age: .seconds(60), addresses: [[10, 0, 0, 1]])
+            $0[services] = PeerLookupResult(age: .seconds(1), services: [service])
         }
-        others[1].names.withLockedValue { $0[hosts] = NameList(age: .seconds(2), addresses: [[10, 0, 0, 2]]) }
+        others[1].names.withLockedValue { $0[hosts] = PeerLookupResult(age: .seconds(2), addresses: [[10, 0, 0, 2]]) }
         try await withNodes([asking] + others) {
             try await asking.told.until { told in
                 told.view?.living.count == 3 && told.view?.commonProtocol == GossipProtocol.own
             }
             async let found = asking.service.find(hosts)
             async let places = asking.service.find(services)
-            async let unknown = asking.service.find(NameList.Question(.addresses, of: "_http._tcp.app"))
-            #expect(await found == NameList(age: .seconds(2), addresses: [[10, 0, 0, 2]]))
-            #expect(await places == NameList(age: .seconds(1), services: [service]))
+            async let unknown = asking.service.find(PeerLookupResult.Question(.addresses, of: "_http._tcp.app"))
+            #expect(await found == PeerLookupResult(age: .seconds(2), addresses: [[10, 0, 0, 2]]))
+            #expect(await places == PeerLookupResult(age: .seconds(1), services: [service]))
             #expect(await unknown == nil)
         }
         #expect(await asking.service.find(hosts) == nil)

@@ -17,7 +17,7 @@ struct LookupTests {
         lookup.interval = .milliseconds(100)
         lookup.eagerInterval = .milliseconds(100)
         lookup.find = { seeds in
-            SeedBook.Findings(
+            SeedTable.LookupResult(
                 addresses: seeds.map { seed in
                     names.value[seed.host].map { .success([$0]) } ?? .failure(.init(text: "unknown"))
                 },
@@ -31,7 +31,7 @@ struct LookupTests {
     func lookUpAgain() async throws {
         let one = try TestNode("one")
         let place = try await one.start()
-        let nobody = try await Wire.open()
+        let nobody = try await RecordingUDPRelay.open()
         let names = Watched<[String: PeerAddress]>([:])
         let seeds = [ClusterSettings.Seed(host: "seed.example", port: 7_946)]
         let two = try self.node("two", seeds: seeds, asking: names)

@@ -4,7 +4,7 @@ import Testing
 @testable import Cluster
 
 @Suite("Member connectivity diagnostics")
-struct MemberFaultTests {
+struct MemberLinkProblemTests {
     /// The problems that node `own` at 192.0.2.1 reports for members at 192.0.2.2 and up.
     private func troubles(_ others: [(name: String, isTCPOnly: Bool)]) throws -> [String] {
         let members = try ([("own", false)] + others).enumerated().map { index, member in
@@ -13,12 +13,12 @@ struct MemberFaultTests {
                 identity: MemberIdentity(name: member.0, epoch: 1),
                 state: .alive,
                 address: address,
-                facts: NodeFacts(host: ""),
+                facts: MemberMetadata(host: ""),
                 isTCPOnly: member.1
             )
         }
         let view = ClusterView(own: members[0].identity, members: members, decisions: [])
-        return MemberFault.troubles(in: view).map { "\($0.name) \($0.text)" }
+        return MemberLinkProblem.troubles(in: view).map { "\($0.name) \($0.text)" }
     }
 
     @Test("a member that is unreachable over UDP is reported with its port")

@@ -25,7 +25,7 @@ struct MembershipTests {
 
     @Test("a node that restarts while all seeds are down is found by its former peers")
     func restartWithoutSeeds() async throws {
-        let folder = try Folder()
+        let folder = try TestStateDirectory()
         let security = try folder.writeKeys(1)
         let one = try TestNode("one", security: security)
         let seed = try await one.start()
@@ -67,7 +67,7 @@ struct MembershipTests {
 
     @Test("a restarted node replaces its previous epoch, whose load is dropped")
     func restart() async throws {
-        let folder = try Folder()
+        let folder = try TestStateDirectory()
         let security = try folder.writeKeys(1)
         let one = try TestNode("one", security: security)
         let seed = try await one.start()
@@ -95,7 +95,7 @@ struct MembershipTests {
         try await two.start()
         try await withNodes([one, two]) {
             try await one.untilOthers("two")
-            two.service.setFacts(NodeFacts(host: "host", zone: "here", version: "1", isReady: true, isDraining: true))
+            two.service.setFacts(MemberMetadata(host: "host", zone: "here", version: "1", isReady: true, isDraining: true))
             try await one.told.until { told in
                 told.view?.members.contains { $0.identity.name == "two" && $0.facts.isReady && $0.facts.isDraining }
                     ?? false
@@ -105,7 +105,7 @@ struct MembershipTests {
 
     @Test("in a name conflict, the oldest node keeps the name and the others are renamed")
     func shareName() async throws {
-        let folder = try Folder()
+        let folder = try TestStateDirectory()
         let security = try folder.writeKeys(1)
         let one = try TestNode("one", security: security)
         let seed = try await one.start()
@@ -131,7 +131,7 @@ struct MembershipTests {
 
     @Test("of two nodes with the same name and epoch, one keeps the name")
     func beginTogether() async throws {
-        let folder = try Folder()
+        let folder = try TestStateDirectory()
         let security = try folder.writeKeys(1)
         let one = try TestNode("one", security: security)
         let seed = try await one.start()
@@ -145,7 +145,7 @@ struct MembershipTests {
 
     @Test("a node whose clock went back between starts takes a new epoch")
     func clockWentBack() async throws {
-        let folder = try Folder()
+        let folder = try TestStateDirectory()
         let security = try folder.writeKeys(1)
         let one = try TestNode("one", security: security)
         let seed = try await one.start()
@@ -168,7 +168,7 @@ struct MembershipTests {
 
     @Test("a purged node whose clock went back also takes a new epoch")
     func clockWentBackLater() async throws {
-        let folder = try Folder()
+        let folder = try TestStateDirectory()
         let security = try folder.writeKeys(1)
         var settings = TestNode.gossip
         settings.deadMemory = .milliseconds(200)
@@ -215,7 +215,7 @@ struct MembershipTests {
         // From now on its datagrams go elsewhere, and it cannot open its socket again.
         let runner = two.service.runner
         try await runner.eventLoop.submit { runner.socket?.close() }.get()
-        let wire = try await Wire.open(port: place.port)
+        let wire = try await RecordingUDPRelay.open(port: place.port)
         try await withNodes([one, two]) {
             try await one.told.until { told in
                 told.view?.members.contains { $0.identity.name == "two" && $0.isTCPOnly && $0.state == .alive } ?? false

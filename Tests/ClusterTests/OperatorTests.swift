@@ -33,7 +33,7 @@ struct OperatorTests {
 
     @Test("members respond to peer queries, and unresponsive ones are reported", arguments: [false, true])
     func inquiries(isSealed: Bool) async throws {
-        let folder = try Folder()
+        let folder = try TestStateDirectory()
         // The nodes read their keys from this directory.
         defer { withExtendedLifetime(folder) {} }
         let security = isSealed ? try folder.writeKeys(7) : .insecure
@@ -49,14 +49,14 @@ struct OperatorTests {
             let long = [UInt8](repeating: 65, count: 1_000_000)
             #expect(
                 await one.service.inquire(long) == [
-                    InquiryReply(member: "three", outcome: .answered(long + Array("three".utf8))),
-                    InquiryReply(member: "two", outcome: .answered(long + Array("two".utf8))),
+                    PeerQueryReply(member: "three", outcome: .answered(long + Array("three".utf8))),
+                    PeerQueryReply(member: "two", outcome: .answered(long + Array("two".utf8))),
                 ]
             )
-            #expect(await one.service.inquire([], of: ["two"]) == [InquiryReply(member: "two", outcome: .silent)])
+            #expect(await one.service.inquire([], of: ["two"]) == [PeerQueryReply(member: "two", outcome: .silent)])
             // The killed node still counts as a member but does not respond.
             try await three.kill()
-            #expect(await one.service.inquire([66], of: ["three"]) == [InquiryReply(member: "three", outcome: .silent)])
+            #expect(await one.service.inquire([66], of: ["three"]) == [PeerQueryReply(member: "three", outcome: .silent)])
         }
     }
 

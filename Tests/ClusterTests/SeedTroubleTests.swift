@@ -5,7 +5,7 @@ import Testing
 @testable import Cluster
 
 @Suite("Seed diagnostics", .timeLimit(.minutes(3)))
-struct SeedTroubleTests {
+struct SeedDiagnosticsTests {
     private static let lookup = SeedLookup.Intervals(eagerInterval: .milliseconds(200), patience: .milliseconds(500))
 
     /// Waits until exactly these seed problems are reported and logged.
@@ -21,14 +21,14 @@ struct SeedTroubleTests {
 
     @Test("each failing seed is reported with its problem, even after the node has joined")
     func silent() async throws {
-        let folder = try Folder()
+        let folder = try TestStateDirectory()
         let key = try folder.writeKeys(1)
         let good = try TestNode("good", security: key)
         // These two have no seeds, so they send nothing unsolicited.
         let stranger = try TestNode("stranger", security: folder.writeKeys(2, name: "other.key"))
         let foreigner = try TestNode("foreigner", security: key, cluster: "other")
-        let web = try await Listener.open(saying: Array("HTTP/1.1 400 Bad Request\r\n\r\n".utf8))
-        let deaf = try await Listener.open()
+        let web = try await FixedReplyServer.open(saying: Array("HTTP/1.1 400 Bad Request\r\n\r\n".utf8))
+        let deaf = try await FixedReplyServer.open()
         let troubles = [
             (web.seed, "foreign"), (deaf.seed, "silent"),
             (ClusterSettings.Seed(host: "127.0.0.1", port: 1), "unreachable"),
@@ -48,7 +48,7 @@ struct SeedTroubleTests {
 
     @Test("seeds that send packets are diagnosed from those packets")
     func telling() async throws {
-        let folder = try Folder()
+        let folder = try TestStateDirectory()
         let key = try folder.writeKeys(1)
         let own = ClusterSettings.Seed(host: Loopback.host(), port: try await Loopback.freePort())
         let stranger = try TestNode("stranger", seeds: [own], security: folder.writeKeys(2, name: "other.key"))
@@ -75,7 +75,7 @@ struct SeedTroubleTests {
         let troubles = [(try await stranger.start(), "unanswered")]
         let spare = ClusterSettings.Seed(host: "127.0.0.1", port: 1)
         let node = try TestNode("node", seeds: [spare] + troubles.map(\.0), lookup: Self.lookup)
-        node.service.setFacts(NodeFacts(host: "host", instance: 1))
+        node.service.setFacts(MemberMetadata(host: "host", instance: 1))
         try await node.start()
         try await withNodes([stranger, node]) {
             try await self.wait(for: troubles, at: node)

@@ -4,9 +4,9 @@ import Testing
 @testable import Cluster
 
 @Suite("Overrides on a standalone node", .timeLimit(.minutes(3)))
-struct StandaloneDecisionTests {
-    private let weight = Decision.Subject(pool: "api", backend: "10.0.0.1:80", property: .weight)
-    private let drain = Decision.Subject(pool: "api", backend: "10.0.0.1:80", property: .drain)
+struct StandaloneOverrideTests {
+    private let weight = BackendOverride.Subject(pool: "api", backend: "10.0.0.1:80", property: .weight)
+    private let drain = BackendOverride.Subject(pool: "api", backend: "10.0.0.1:80", property: .drain)
     private let clock = Watched<UInt64>(1_700_000_000_000)
 
     /// A node that has started.
@@ -17,7 +17,7 @@ struct StandaloneDecisionTests {
         return node
     }
 
-    private func inForce(_ node: TestNode) -> [Decision.Subject: UInt32?] {
+    private func inForce(_ node: TestNode) -> [BackendOverride.Subject: UInt32?] {
         Dictionary(uniqueKeysWithValues: (node.told.value.view?.decisions ?? []).map { ($0.subject, $0.value) })
     }
 
@@ -36,7 +36,7 @@ struct StandaloneDecisionTests {
 
     @Test("set and cleared overrides survive a restart, and a cluster node reads the same file")
     func outlive() async throws {
-        let folder = try Folder()
+        let folder = try TestStateDirectory()
         let before = try await self.started(folder.path)
         _ = await before.service.decide(self.weight, value: 3)
         _ = await before.service.decide(self.drain, value: 1)
@@ -64,7 +64,7 @@ struct StandaloneDecisionTests {
 
     @Test("an expired override does not return after a restart")
     func expire() async throws {
-        let folder = try Folder()
+        let folder = try TestStateDirectory()
         let before = try await self.started(folder.path)
         _ = await before.service.decide(self.drain, value: 1, expiry: 1_700_000_000_100)
         #expect(self.inForce(before) == [self.drain: 1])
@@ -78,7 +78,7 @@ struct StandaloneDecisionTests {
 
     @Test("a corrupt file is moved aside and logged")
     func surviveDamage() async throws {
-        let folder = try Folder()
+        let folder = try TestStateDirectory()
         try folder.write("overrides-one.txt", "apus overrides 1\ndrain 1 5.0 - one api b\nend 1 0\n")
         let node = try await self.started(folder.path)
         try await node.log.until("moved aside")
@@ -90,7 +90,7 @@ struct StandaloneDecisionTests {
 
     @Test("an unreadable file is logged and left untouched, and new overrides are reported as unsaved")
     func leaveUnreadable() async throws {
-        let folder = try Folder()
+        let folder = try TestStateDirectory()
         try folder.makeFolder("overrides-one.txt")
         let node = try await self.started(folder.path)
         try await node.log.until("cannot read the overrides file", "it is a directory")
@@ -102,21 +102,21 @@ struct StandaloneDecisionTests {
 
     @Test("rewriting the file preserves lines from a newer release")
     func rewriteLaterLines() async throws {
-        let folder = try Folder()
+        let folder = try TestStateDirectory()
         let lines = [Array("max_connections 5 5.0 - one api b".utf8)]
-        let text = DecisionText(otherLines: lines).bytes(.override)
+        let text = OverrideFileContents(otherLines: lines).bytes(.override)
         try folder.write("overrides-one.txt", String(decoding: text, as: UTF8.self))
         let node = try await self.started(folder.path)
         #expect(await node.service.decide(self.drain, value: 1))
         await node.service.close()
-        let found = DecisionFile(.override, in: folder.path, nodeName: "one").read(isHeir: false)
+        let found = OverrideFile(.override, in: folder.path, nodeName: "one").read(isHeir: false)
         #expect(found.text.otherLines == lines)
         #expect(found.text.decisions.map(\.subject) == [self.drain])
     }
 
     @Test("a renamed node adopts its predecessor's overrides")
     func inherit() async throws {
-        let folder = try Folder()
+        let folder = try TestStateDirectory()
         let before = try await self.started(folder.path)
         #expect(await before.service.decide(self.drain, value: 1))
         #expect(await before.service.whenKept(.override) == nil)

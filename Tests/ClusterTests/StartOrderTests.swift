@@ -11,7 +11,7 @@ struct StartOrderTests {
     )
     func anyOrder(order: [Int]) async throws {
         // The NAT addresses are known before the nodes start.
-        let fronts = [try await Translator.open(), try await Translator.open(), try await Translator.open()]
+        let fronts = [try await TestNAT.open(), try await TestNAT.open(), try await TestNAT.open()]
         let names = ["one", "two", "three"]
         let nodes = try names.enumerated().map { index, name in
             try TestNode(name, seeds: fronts.map(\.seed), advertise: fronts[index].address)

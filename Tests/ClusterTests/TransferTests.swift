@@ -34,7 +34,7 @@ struct TransferTests {
 
     @Test("a seed that accepts the connection but never responds times out")
     func silentSeed() async throws {
-        let silent = try await Listener.open()
+        let silent = try await FixedReplyServer.open()
         let node = try TestNode("one", seeds: [silent.seed], gossip: self.hasty)
         try await node.start()
         try await withNodes([node]) {
@@ -55,7 +55,7 @@ struct TransferTests {
         ] as [(String, [UInt8])]
     )
     func badSeed(fault: String, words: [UInt8]) async throws {
-        let bad = try await Listener.open(saying: words)
+        let bad = try await FixedReplyServer.open(saying: words)
         let node = try TestNode("one", seeds: [bad.seed], gossip: self.hasty)
         try await node.start()
         try await withNodes([node]) {
@@ -69,7 +69,7 @@ struct TransferTests {
 
     @Test("a node joins through a good seed, whatever the others do")
     func goodAmongBad() async throws {
-        let bad = [try await Listener.open(), try await Listener.open(saying: [9, 9, 9, 9])]
+        let bad = [try await FixedReplyServer.open(), try await FixedReplyServer.open(saying: [9, 9, 9, 9])]
         let one = try TestNode("one")
         let seed = try await one.start()
         let two = try TestNode("two", seeds: bad.map(\.seed) + [seed], gossip: self.hasty)
@@ -87,7 +87,7 @@ struct TransferTests {
         let place = try await node.start()
         let bytes = try self.request("slow", size: 4_000)
         try await withNodes([node]) {
-            let stream = try await Stream.connect(to: place)
+            let stream = try await RawGossipConnection.connect(to: place)
             let sender = Task {
                 for byte in bytes {
                     try await stream.send([byte])
@@ -111,9 +111,9 @@ struct TransferTests {
         try await withNodes([node]) {
             // All but the last byte of each: there is room for no more than four of them.
             let bytes = try self.request("big", size: 1_000_000)
-            var streams: [Stream] = []
+            var streams: [RawGossipConnection] = []
             for _ in 0..<5 {
-                let stream = try await Stream.connect(to: place)
+                let stream = try await RawGossipConnection.connect(to: place)
                 // One of them is cut short; which one depends on whose bytes are read first.
                 try? await stream.send(Array(bytes.dropLast()))
                 streams.append(stream)
@@ -121,7 +121,7 @@ struct TransferTests {
             try await node.log.until("cluster connection closed without a complete request", "outcome=refused")
             #expect(streams.count { $0.isClosed.value } <= 2)
             // Stalled requests do not block a complete one.
-            let last = try await Stream.connect(to: place)
+            let last = try await RawGossipConnection.connect(to: place)
             try await last.send(bytes)
             try await last.isClosed.until { $0 }
             #expect(await self.count(node, .in, "taken") == 1)
@@ -131,22 +131,22 @@ struct TransferTests {
 
     @Test("outgoing exchanges have a concurrency limit")
     func ownLimit() async throws {
-        let silent = try await Listener.open()
+        let silent = try await FixedReplyServer.open()
         let loop = MultiThreadedEventLoopGroup.singleton.next()
         let address = try SocketAddress(ipAddress: silent.seed.host, port: silent.seed.port)
         let begun = try await loop.submit {
-            let client = StreamClient(frameMax: 1_000, timeout: .seconds(30), eventLoop: loop)
-            let begun = (0..<StreamClient.exchangesMax + 3).map { _ in
+            let client = GossipTCPClient(frameMax: 1_000, timeout: .seconds(30), eventLoop: loop)
+            let begun = (0..<GossipTCPClient.exchangesMax + 3).map { _ in
                 client.begin(to: address, request: [1], foresee: { _ in nil }, completion: { _ in })
             }
             return (begun, NIOLoopBound(client, eventLoop: loop))
         }.get()
-        #expect(begun.0.filter { $0 }.count == StreamClient.exchangesMax)
+        #expect(begun.0.filter { $0 }.count == GossipTCPClient.exchangesMax)
         #expect(begun.0.suffix(3) == [false, false, false])
-        try await silent.record.until { $0.opened == StreamClient.exchangesMax }
+        try await silent.record.until { $0.opened == GossipTCPClient.exchangesMax }
         // All exchanges are cancelled on shutdown.
         try await loop.submit { begun.1.value.cancelAll() }.get()
-        try await silent.record.until { $0.closed == StreamClient.exchangesMax }
+        try await silent.record.until { $0.closed == GossipTCPClient.exchangesMax }
         await silent.close()
     }
 }

@@ -5,12 +5,12 @@ import Testing
 @testable import Cluster
 
 @Suite("Nodes behind address translation", .timeLimit(.minutes(3)))
-struct TranslationTests {
+struct KubernetesTranslationTests {
     @Test("nodes that know only each other's NAT addresses form a stable cluster")
     func advertise() async throws {
-        let folder = try Folder()
+        let folder = try TestStateDirectory()
         let security = try folder.writeKeys(1)
-        let fronts = [try await Translator.open(), try await Translator.open(), try await Translator.open()]
+        let fronts = [try await TestNAT.open(), try await TestNAT.open(), try await TestNAT.open()]
         // The seed does not relay traffic, so each node reaches the others at their NAT addresses.
         let seed = fronts[0].seed
         let nodes = try ["one", "two", "three"].enumerated().map { index, name in

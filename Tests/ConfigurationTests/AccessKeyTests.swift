@@ -3,7 +3,7 @@ import Testing
 @testable import ApusConfiguration
 
 @Suite("Authentication and CORS settings")
-struct AccessKeyTests {
+struct AccessSettingsTests {
     @Test("routes inherit and override the listener's settings")
     func levels() throws {
         let yaml = """
@@ -22,7 +22,7 @@ struct AccessKeyTests {
             """
         let routes = try load(yaml).listeners[0].routes
         #expect(routes[0] == Route(match: routes[0].match, pool: 0))
-        let tokens = Route.Tokens(
+        let tokens = Route.JWTAuth(
             keys: .file("/k"),
             issuers: ["i"],
             audiences: ["a", "b"],
@@ -30,10 +30,10 @@ struct AccessKeyTests {
             claimHeaders: [Route.HeaderLine(name: "x-u", value: "sub")]
         )
         #expect(routes[1].authentication == .token(tokens))
-        #expect(routes[1].crossOrigin == Route.CrossOrigin(origins: ["https://a.example"]))
+        #expect(routes[1].crossOrigin == Route.CORS(origins: ["https://a.example"]))
         #expect(routes[1].requestHeaders.set == [Route.HeaderLine(name: "x-request-id", value: "${request_id}")])
         #expect(routes[2].authentication == nil && routes[2].crossOrigin != nil)
-        #expect(routes[3].authentication == .password(Route.Passwords(file: "/etc/apus/users")))
+        #expect(routes[3].authentication == .password(Route.BasicAuth(file: "/etc/apus/users")))
         #expect(routes[3].requestHeaders.set.isEmpty && routes[3].responseHeaders.set.count == 1)
     }
 
@@ -54,10 +54,10 @@ struct AccessKeyTests {
                     pool: api
             """
         let routes = try load(yaml).listeners[0].routes
-        var passwords = Route.Passwords(users: ["alice": "{PLAIN}a"], userHeader: "X-User")
+        var passwords = Route.BasicAuth(users: ["alice": "{PLAIN}a"], userHeader: "X-User")
         passwords.realm = "Team"
         #expect(routes[0].authentication == .password(passwords))
-        let open = Route.CrossOrigin(methods: ["GET"], headers: ["x-a"], exposedHeaders: ["x-b"], maxAge: .seconds(600))
+        let open = Route.CORS(methods: ["GET"], headers: ["x-a"], exposedHeaders: ["x-b"], maxAge: .seconds(600))
         #expect(routes[0].crossOrigin == open)
         let service = Route.ForwardAuth(
             pool: 1,

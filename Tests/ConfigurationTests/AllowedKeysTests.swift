@@ -11,9 +11,9 @@ import Testing
 
     @Test("a key that the parser learns is closed to tenants until it is listed")
     func newKeyIsClosed() throws {
-        let report = FaultReport(ofPart: "container a")
+        let report = ValidationReport(ofPart: "container a")
         let tree = try #require(YAMLReader.tree(of: "{algorithm: maglev, plugin: a}", report: report))
-        let pool = Field(value: tree.value, location: tree.location, path: "", report: report, schemaPath: "pools")
+        let pool = ConfigurationValue(value: tree.value, location: tree.location, path: "", report: report, schemaPath: "pools")
         _ = Section(pool, keys: ["algorithm", "plugin"])
         #expect(report.errors.map(\.path) == ["plugin"])
     }
@@ -21,10 +21,10 @@ import Testing
     @Test("a rollout can use all released keys of its sections", arguments: ["web", "layer4", "acme"])
     func releasedKeysStayOpen(name: String) throws {
         let yaml = try #require(Release.allCases.last).text(of: "configurations/\(name).yaml")
-        let report = FaultReport(file: name)
-        report.begin(SharedPart(name: name, places: [:], matches: [:], folder: "/etc"))
+        let report = ValidationReport(file: name)
+        report.begin(SharedFragment(name: name, places: [:], matches: [:], folder: "/etc"))
         let tree = try #require(YAMLReader.tree(of: yaml, report: report, source: report.addSource(named: name)))
-        _ = Configuration.read(Field(value: tree.value, location: tree.location, path: "", report: report))
+        _ = Configuration.read(ConfigurationValue(value: tree.value, location: tree.location, path: "", report: report))
         let rejected = report.errors.filter { $0.message.hasPrefix("allowed only") }.map(\.path)
         #expect(rejected.filter { $0.contains(".") && $0 != "certificates.dns" } == [])
     }

@@ -3,8 +3,8 @@ import Testing
 @testable import ApusConfiguration
 
 @Suite("Response settings")
-struct AnswerKeyTests {
-    private func answers(_ lines: String...) throws -> Answers {
+struct ResponseSettingsTests {
+    private func answers(_ lines: String...) throws -> ResponseSettings {
         let text = lines.map { "    \($0)\n" }.joined()
         return try #require(try load(Sample.listener() + text).listeners.first?.answers)
     }
@@ -15,7 +15,7 @@ struct AnswerKeyTests {
             "error_pages: {5xx: [/a.html, /a.JSON], 503: /b.htm, 404: /c.txt, 4xx: /d.http}",
             "intercept_errors: [5xx, 404]"
         )
-        let expected: [(ClosedRange<Int>, Answers.ErrorPage.Format, String)] = [
+        let expected: [(ClosedRange<Int>, ResponseSettings.ErrorPage.Format, String)] = [
             (503...503, .html, "/b.htm"), (404...404, .txt, "/c.txt"), (500...599, .html, "/a.html"),
             (500...599, .json, "/a.JSON"), (400...499, .http, "/d.http"),
         ]
@@ -62,7 +62,7 @@ struct AnswerKeyTests {
         let texts = try answers(
             "rewrite_back: {locations: {\"http://a/\": /b/}, cookie_paths: {/: /b}, cookie_domains: {a: \"\"}}"
         )
-        let expected = Answers.RewriteBack(
+        let expected = ResponseSettings.ReverseRewrite(
             locations: [.init(from: "http://a/", to: "/b/")],
             cookiePaths: [.init(from: "/", to: "/b")],
             cookieDomains: [.init(from: "a", to: "")]
@@ -110,7 +110,7 @@ struct AnswerKeyTests {
         #expect(found.count == 1 && found.first?.hasSuffix("listeners.web.\(message)") == true, "\(found)")
     }
 
-    @Test("local responses support at most error pages", arguments: Answers.keys)
+    @Test("local responses support at most error pages", arguments: ResponseSettings.keys)
     func ownAnswers(key: String) {
         let value =
             [

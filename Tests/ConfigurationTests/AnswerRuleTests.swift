@@ -3,7 +3,7 @@ import Testing
 @testable import ApusConfiguration
 
 @Suite("Response rules and query rewrites")
-struct AnswerRuleTests {
+struct ResponseRuleParsingTests {
     @Test("all keys are read")
     func keys() throws {
         let rule = """
@@ -12,11 +12,11 @@ struct AnswerRuleTests {
             """
         let route = "- {response_rules: \(rule), rewrite: {query: {set: {a: b}, remove: c}}, pool: api}"
         let read = try load(Sample.routes(route)).listeners[0].routes[0]
-        var expected = Answers.ResponseRule()
+        var expected = ResponseSettings.ResponseRule()
         expected.statuses = [404...404, 500...599]
         expected.fields = [Route.NamedValue(name: "content-type", value: .prefix("text/"))]
         expected.headers = Route.HeaderChanges(set: [Route.HeaderLine(name: "x-a", value: "b")], remove: ["server"])
-        expected.replacements = [Answers.ResponseRule.Replacement(name: "location", regex: "a(.*)", text: "b${1}")]
+        expected.replacements = [ResponseSettings.ResponseRule.Replacement(name: "location", regex: "a(.*)", text: "b${1}")]
         expected.expiry = .after(.seconds(86_400))
         expected.status = 503
         #expect(read.answers.rules == [expected])

@@ -31,7 +31,7 @@ struct BackendAdditionTests {
         ]
     )
     func bad(text: String, remedy: String) {
-        #expect(throws: AddressProblem(remedy: remedy)) { try Endpoint.ofBackend(text) }
+        #expect(throws: AddressParseError(remedy: remedy)) { try Endpoint.ofBackend(text) }
     }
 
     /// 253 bytes, the maximum length of a domain name.

@@ -81,39 +81,39 @@ struct BackendSourceTests {
     }
 }
 
-extension ErrorTextTests {
-    static let sources: [Fault] = [
-        Fault(
+extension ErrorMessageTests {
+    static let sources: [ErrorCase] = [
+        ErrorCase(
             Sample.backends("backends: [{address: a:1, backup: 17}]"),
             "7:39",
             "pools.api.backends[0].backup: must be true, false or 1 to 16, got 17"
         ),
-        Fault(
+        ErrorCase(
             Sample.backends("backends: [{address: 10.0.0.1:1, addresses: one}]"),
             "7:49",
             "pools.api.backends[0].addresses: applies only to host names; remove it"
         ),
-        Fault(
+        ErrorCase(
             Sample.backends("backends: [{address: a:1, addresses: two}]"),
             "7:42",
             #"pools.api.backends[0].addresses: must be one or all, got two"#
         ),
-        Fault(
+        ErrorCase(
             Sample.backends("backends: {srv: x, file: /x}"),
             "7:15",
             "pools.api.backends: has srv and file; use a separate entry for each"
         ),
-        Fault(
+        ErrorCase(
             Sample.backends("backends: [{address: a:1, file: /x}]"),
             "7:16",
             "pools.api.backends[0]: has address and file; use a separate entry for each"
         ),
-        Fault(
+        ErrorCase(
             Sample.backends("backends: {srv: x, name: y}"),
             "7:30",
             "pools.api.backends.name: a list names its own backends; remove it"
         ),
-        Fault(
+        ErrorCase(
             Sample.backends("backends: {srv: \"x:80\"}"),
             "7:21",
             """
@@ -122,17 +122,17 @@ extension ErrorTextTests {
             port; SRV records provide it
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.backends("backends: {file: x.yaml}"),
             "7:22",
             "pools.api.backends.file: must be the absolute path of a file with a list of backends, got x.yaml"
         ),
-        Fault(
+        ErrorCase(
             Sample.backends("backends: [{file: /x}, {file: /x}]"),
             "7:28",
             "pools.api.backends[1]: pools.api.backends[0] has the same list; remove one"
         ),
-        Fault(
+        ErrorCase(
             Sample.backends("backends: [{weight: 0, address: a:1}, {weight: 0, address: b:1}]"),
             "7:15",
             "pools.api.backends: all weights are 0, so that no backend would serve; give one a weight of 1 to 256"

@@ -2,7 +2,7 @@ import Testing
 
 @testable import ApusConfiguration
 
-@Suite struct CertificatesTests {
+@Suite struct ACMESettingsTests {
     private func yaml(_ tls: String, _ section: String = "{email: ops@a.example}", plain: Bool = true) -> String {
         """
         certificates: \(section)
@@ -22,7 +22,7 @@ import Testing
         let configuration = try load(yaml("auto"))
         #expect(configuration.listeners[0].tls?.automatic == ["www.a.example", "a.example"])
         #expect(configuration.listeners[0].tls?.certificates == [])
-        #expect(configuration.certificates == Certificates(email: "ops@a.example"))
+        #expect(configuration.certificates == ACMESettings(email: "ops@a.example"))
         #expect(configuration.certificates?.authority.url == "https://acme-v02.api.letsencrypt.org/directory")
     }
 
@@ -90,10 +90,10 @@ import Testing
         arguments: [
             ("127.0.0.1:80", "127.0.0.1:443", [.http, .tls]), ("127.0.0.1:8080", "127.0.0.1:8443", [.http, .tls]),
             ("127.0.0.1:8080", "127.0.0.1:443", [.tls, .http]), (nil, "127.0.0.1:8443", [.tls]),
-        ] as [(String?, String, [Certificates.Challenge])]
+        ] as [(String?, String, [ACMESettings.Challenge])]
     )
-    func portsDecideHowNamesAreProved(plain: String?, secure: String, ways: [Certificates.Challenge]) throws {
-        func chosen(_ section: String) throws -> [Certificates.Challenge]? {
+    func portsDecideHowNamesAreProved(plain: String?, secure: String, ways: [ACMESettings.Challenge]) throws {
+        func chosen(_ section: String) throws -> [ACMESettings.Challenge]? {
             try load(
                 """
                 certificates: \(section)

@@ -3,7 +3,7 @@ import Testing
 @testable import ApusConfiguration
 
 /// Pools that contain their own listener as a backend.
-@Suite struct CircleTests {
+@Suite struct ProxyLoopCheckerTests {
     private func warnings(address: String, backend: String, route: String = "pool: api", kind: String = "http") throws
         -> [String]
     {

@@ -34,8 +34,8 @@ import Testing
 
     @Test func anOwnCookieHasItsDefaults() throws {
         let sticky = try load(Sample.pool("sticky: {cookie: {}}")).pools[0].sticky
-        let cookie = Sticky.Cookie(name: "apus-api", ttl: nil, secure: .auto, sameSite: .lax, path: "/", domain: nil)
-        #expect(sticky == Sticky(kind: .cookie(cookie), keyFile: nil, drainDeadline: .seconds(300)))
+        let cookie = StickySettings.Cookie(name: "apus-api", ttl: nil, secure: .auto, sameSite: .lax, path: "/", domain: nil)
+        #expect(sticky == StickySettings(kind: .cookie(cookie), keyFile: nil, drainDeadline: .seconds(300)))
     }
 
     @Test func everyKeyOfACookieIsRead() throws {
@@ -47,7 +47,7 @@ import Testing
             "send_proxy: v2"
         )
         let pool = try load(yaml).pools[0]
-        let cookie = Sticky.Cookie(
+        let cookie = StickySettings.Cookie(
             name: "apus",
             ttl: .seconds(3_600),
             secure: .always,
@@ -56,7 +56,7 @@ import Testing
             domain: "example.com"
         )
         #expect(
-            pool.sticky == Sticky(kind: .cookie(cookie), keyFile: "/etc/apus/sticky.key", drainDeadline: .zero)
+            pool.sticky == StickySettings(kind: .cookie(cookie), keyFile: "/etc/apus/sticky.key", drainDeadline: .zero)
         )
         #expect(pool.sendProxy == .v2)
     }

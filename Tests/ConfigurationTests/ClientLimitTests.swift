@@ -32,10 +32,10 @@ import Testing
     }
 
     @Test("invalid settings are reported", arguments: faults)
-    func fault(_ fault: Fault) { #expect(failures(of: fault.yaml) == [fault.error]) }
+    func fault(_ fault: ErrorCase) { #expect(failures(of: fault.yaml) == [fault.error]) }
 
     static let faults = [
-        Fault(
+        ErrorCase(
             Sample.listener("client_limit: {key: client_ip}"),
             "8:19",
             """
@@ -43,27 +43,27 @@ import Testing
             such as 20
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.listener("client_limit: {connections: 0}"),
             "8:33",
             "listeners.web.client_limit.connections: must be 1 to 1000000, got 0"
         ),
-        Fault(
+        ErrorCase(
             Sample.listener("protocol: tcp", "client_limit: {connections: 5, key: path}"),
             "9:36",
             "listeners.web.client_limit.key: unknown key; known keys are connections, except"
         ),
-        Fault(
+        ErrorCase(
             Sample.listener("protocol: tcp", "rate_limit: {connections: 5, key: path}"),
             "9:39",
             "listeners.web.rate_limit.key: must be client_ip, got path"
         ),
-        Fault(
+        ErrorCase(
             Sample.listener("protocol: udp", "rate_limit: {sessions: 5, requests: 5}"),
             "9:31",
             "listeners.web.rate_limit.requests: unknown key; known keys are sessions, per, burst, key, except"
         ),
-        Fault(
+        ErrorCase(
             Sample.routes("- {respond: {status: 200}, client_limit: {connections: 5}}"),
             "8:48",
             "listeners.web.routes[0].client_limit: has no effect with respond, which uses no backend; remove it"

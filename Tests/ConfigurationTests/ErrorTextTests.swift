@@ -3,7 +3,7 @@ import Testing
 @testable import ApusConfiguration
 
 /// A configuration and the single error that it must produce.
-struct Fault: CustomTestStringConvertible {
+struct ErrorCase: CustomTestStringConvertible {
     var yaml: String
     var error: String
 
@@ -16,54 +16,54 @@ struct Fault: CustomTestStringConvertible {
     var testDescription: String { error }
 }
 
-@Suite struct ErrorTextTests {
+@Suite struct ErrorMessageTests {
     @Test(arguments: structure + root + values)
-    func aWrongFileIsTold(_ fault: Fault) {
+    func aWrongFileIsTold(_ fault: ErrorCase) {
         #expect(failures(of: fault.yaml) == [fault.error])
     }
 
     @Test(arguments: cluster + members)
-    func aWrongClusterIsTold(_ fault: Fault) {
+    func aWrongClusterIsTold(_ fault: ErrorCase) {
         #expect(failures(of: fault.yaml) == [fault.error])
     }
 
     @Test(arguments: listeners + addresses)
-    func aWrongListenerIsTold(_ fault: Fault) {
+    func aWrongListenerIsTold(_ fault: ErrorCase) {
         #expect(failures(of: fault.yaml) == [fault.error])
     }
 
     @Test(arguments: datagrams)
-    func aWrongWordAboutDatagramsIsTold(_ fault: Fault) {
+    func aWrongWordAboutDatagramsIsTold(_ fault: ErrorCase) {
         #expect(failures(of: fault.yaml) == [fault.error])
     }
 
     @Test(arguments: clients + sessions)
-    func aWrongWordAboutClientsIsTold(_ fault: Fault) {
+    func aWrongWordAboutClientsIsTold(_ fault: ErrorCase) {
         #expect(failures(of: fault.yaml) == [fault.error])
     }
 
     @Test(arguments: routes + hosts)
-    func aWrongRouteIsTold(_ fault: Fault) {
+    func aWrongRouteIsTold(_ fault: ErrorCase) {
         #expect(failures(of: fault.yaml) == [fault.error])
     }
 
     @Test(arguments: targets + actions + bodies)
-    func aWrongActionIsTold(_ fault: Fault) {
+    func aWrongActionIsTold(_ fault: ErrorCase) {
         #expect(failures(of: fault.yaml) == [fault.error])
     }
 
     @Test(arguments: pools + backends + sources + health)
-    func aWrongPoolIsTold(_ fault: Fault) {
+    func aWrongPoolIsTold(_ fault: ErrorCase) {
         #expect(failures(of: fault.yaml) == [fault.error])
     }
 
     @Test(arguments: streams)
-    func aWrongStreamIsTold(_ fault: Fault) {
+    func aWrongStreamIsTold(_ fault: ErrorCase) {
         #expect(failures(of: fault.yaml) == [fault.error])
     }
 
     @Test(arguments: listenerTLS + poolTLS)
-    func wrongTLSIsTold(_ fault: Fault) {
+    func wrongTLSIsTold(_ fault: ErrorCase) {
         #expect(failures(of: fault.yaml) == [fault.error])
     }
 }

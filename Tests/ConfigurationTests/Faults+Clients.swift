@@ -1,13 +1,13 @@
-extension ErrorTextTests {
+extension ErrorMessageTests {
     private static let expected = "a network such as 10.0.0.0/8 or 2001:db8::/32, an address, or unix"
 
-    static let clients: [Fault] = [
-        Fault(
+    static let clients: [ErrorCase] = [
+        ErrorCase(
             Sample.listener("via: two words"),
             "8:10",
             "listeners.web.via: must be a name for this node, such as apus, got \"two words\"; use letters, digits, - and ."
         ),
-        Fault(
+        ErrorCase(
             Sample.listener("trusted_headers: x-real-ip"),
             "8:21",
             """
@@ -15,7 +15,7 @@ extension ErrorTextTests {
             add them
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.listener("trusted_proxies: 10.0.0.1", "trusted_headers: [x-forwarded-prot]"),
             "9:22",
             """
@@ -23,7 +23,7 @@ extension ErrorTextTests {
             x-forwarded-prot; did you mean "x-forwarded-port"?
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.listener("accept_proxy: [10.0.0.1/8]"),
             "8:20",
             """
@@ -31,7 +31,7 @@ extension ErrorTextTests {
             zero: write 10.0.0.0/8
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.listener(#"trusted_proxies: ["2001:db8:1::/33"]"#),
             "8:23",
             """
@@ -39,24 +39,24 @@ extension ErrorTextTests {
             be zero: write 2001:db8:0:0:0:0:0:0/33
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.listener("trusted_proxies: 10.0.0.0/33"),
             "8:22",
             """
             listeners.web.trusted_proxies: must be \(expected), got "10.0.0.0/33"; the prefix length must be 0 to 32
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.listener("trusted_proxies: front.example"),
             "8:22",
             "listeners.web.trusted_proxies: must be \(expected), got front.example"
         ),
-        Fault(
+        ErrorCase(
             Sample.listener("trusted_proxies: []"),
             "8:22",
             "listeners.web.trusted_proxies: must be a list of networks such as 10.0.0.0/8, got an empty list"
         ),
-        Fault(
+        ErrorCase(
             Sample.listener("proxy_protocol: true"),
             "8:5",
             """
@@ -67,25 +67,25 @@ extension ErrorTextTests {
             rewrite_back, response_rules, basic_auth, forward_auth, openid, jwt, cors, request_id
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.pool("send_proxy: v3"),
             "8:17",
             #"pools.api.send_proxy: must be v1 or v2, got v3; did you mean "v1"?"#
         ),
-        Fault(
+        ErrorCase(
             Sample.pool("protocol: h2", "send_proxy: v1"),
             "9:17",
             "pools.api.send_proxy: an h2 connection serves many clients; remove one of them"
         ),
-        Fault(
+        ErrorCase(
             Sample.pool("concurrent_streams: 5"),
             "8:25",
             "pools.api.concurrent_streams: only protocol: h2 has streams; remove it or add that"
         ),
     ]
 
-    static let sessions: [Fault] = [
-        Fault(
+    static let sessions: [ErrorCase] = [
+        ErrorCase(
             Sample.pool("sticky: {}"),
             "8:13",
             """
@@ -93,34 +93,34 @@ extension ErrorTextTests {
             application's cookie name
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.pool("sticky: {cookie: {}, app_cookie: {name: SID}}"),
             "8:38",
             "pools.api.sticky.app_cookie: cookie and app_cookie exclude each other; remove one"
         ),
-        Fault(
+        ErrorCase(
             Sample.pool("sticky: {app_cookie: {}}"),
             "8:26",
             "pools.api.sticky.app_cookie.name: required key is missing; the application's cookie, such as SESSIONID"
         ),
-        Fault(
+        ErrorCase(
             Sample.pool("sticky: {cookie: {name: a b}}"),
             "8:29",
             #"pools.api.sticky.cookie.name: must be a cookie's name of 1 to 64 letters, digits, - and _, got "a b""#
         ),
-        Fault(
+        ErrorCase(
             Sample.pool("sticky: {cookie: {ttl: 500ms}}"),
             "8:28",
             "pools.api.sticky.cookie.ttl: must be 1s to 8760h, got 500ms"
         ),
-        Fault(
+        ErrorCase(
             Sample.pool("sticky: {cookie: {secure: false, same_site: none}}"),
             "8:49",
             """
             pools.api.sticky.cookie.same_site: browsers require SameSite=None cookies to be Secure; remove secure: false
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.pool("sticky: {cookie: {name: __Host-a, domain: a.example}}"),
             "8:29",
             """
@@ -128,29 +128,29 @@ extension ErrorTextTests {
             path and secure
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.pool("sticky: {cookie: {name: __Secure-a, secure: false}}"),
             "8:29",
             """
             pools.api.sticky.cookie.name: a __Secure- cookie must be Secure; remove secure: false
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.pool("sticky: {cookie: {same_site: laxx}}"),
             "8:34",
             #"pools.api.sticky.cookie.same_site: must be lax, strict or none, got laxx; did you mean "lax"?"#
         ),
-        Fault(
+        ErrorCase(
             Sample.pool(#"sticky: {cookie: {path: "/a;b"}}"#),
             "8:29",
             #"pools.api.sticky.cookie.path: must be a path such as / or /shop, got "/a;b""#
         ),
-        Fault(
+        ErrorCase(
             Sample.pool("sticky: {cookie: {}, drain_deadline: 25h}"),
             "8:42",
             "pools.api.sticky.drain_deadline: must be 0s to 24h, got 25h"
         ),
-        Fault(
+        ErrorCase(
             Sample.root(
                 "cluster: {insecure: true}",
                 "health: {address: 0.0.0.0:9902}"

@@ -1,6 +1,6 @@
-extension ErrorTextTests {
-    static let cluster: [Fault] = [
-        Fault(
+extension ErrorMessageTests {
+    static let cluster: [ErrorCase] = [
+        ErrorCase(
             Sample.root("cluster: on"),
             "8:10",
             """
@@ -8,7 +8,7 @@ extension ErrorTextTests {
             gossip_interval, join_timeout, got on
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.root("cluster: {seeds: [10.0.0.1:7946], insecure: true}"),
             "8:11",
             """
@@ -16,7 +16,7 @@ extension ErrorTextTests {
             gossip_interval, join_timeout
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.root("cluster: {}"),
             "8:10",
             """
@@ -24,7 +24,7 @@ extension ErrorTextTests {
             without
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.root("cluster: {insecure: false}"),
             "8:10",
             """
@@ -32,23 +32,23 @@ extension ErrorTextTests {
             without
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.root("cluster: {key_file: /etc/apus/cluster.key, insecure: true}"),
             "8:54",
             "cluster.insecure: key_file and insecure: true exclude each other; remove one"
         ),
-        Fault(Sample.root("cluster: {insecure: 1}"), "8:21", "cluster.insecure: must be true or false, got 1"),
-        Fault(
+        ErrorCase(Sample.root("cluster: {insecure: 1}"), "8:21", "cluster.insecure: must be true or false, got 1"),
+        ErrorCase(
             Sample.root("cluster: {key_file: cluster.key}"),
             "8:21",
             "cluster.key_file: must be the absolute path of a file, got cluster.key"
         ),
-        Fault(
+        ErrorCase(
             Sample.root("cluster: {key_file: }"),
             "8:21",
             "cluster.key_file: must be the absolute path of a file, got nothing"
         ),
-        Fault(
+        ErrorCase(
             Sample.root("cluster: {insecure: true, name: a b}"),
             "8:33",
             """
@@ -56,17 +56,17 @@ extension ErrorTextTests {
             got "a b"
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.root("cluster: {insecure: true, gossip_interval: 10ms}"),
             "8:44",
             "cluster.gossip_interval: must be 20ms to 1s, got 10ms"
         ),
-        Fault(
+        ErrorCase(
             Sample.root("cluster: {insecure: true, gossip_interval: 2s}"),
             "8:44",
             "cluster.gossip_interval: must be 20ms to 1s, got 2s"
         ),
-        Fault(
+        ErrorCase(
             Sample.root("cluster: {insecure: true, gossip_interval: 100}"),
             "8:44",
             """
@@ -74,7 +74,7 @@ extension ErrorTextTests {
             as 100s
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.root("cluster: {insecure: true, address: unix:/run/apus.sock}"),
             "8:36",
             """
@@ -82,7 +82,7 @@ extension ErrorTextTests {
             network; write an IP address and a port
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.root("cluster: {insecure: true, address: lb-1:7946}"),
             "8:36",
             """
@@ -90,12 +90,12 @@ extension ErrorTextTests {
             write an IP address
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.root("cluster: {insecure: true, address: 0.0.0.0:8080}"),
             "8:36",
             #"cluster.address: "0.0.0.0:8080" is taken by listeners.web.address; choose another address or port"#
         ),
-        Fault(
+        ErrorCase(
             Sample.root("cluster: {insecure: true, address: 127.0.0.1:9901}"),
             "8:36",
             """
@@ -103,7 +103,7 @@ extension ErrorTextTests {
             port
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.address("0.0.0.0:7946") + "cluster: {insecure: true}\n",
             "6:14",
             """
@@ -113,8 +113,8 @@ extension ErrorTextTests {
         ),
     ]
 
-    static let members: [Fault] = [
-        Fault(
+    static let members: [ErrorCase] = [
+        ErrorCase(
             Sample.root("cluster: {insecure: true, advertise: 0.0.0.0:7946}"),
             "8:38",
             """
@@ -122,7 +122,7 @@ extension ErrorTextTests {
             omit it
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.root(#"cluster: {insecure: true, advertise: "[::]:7946"}"#),
             "8:38",
             """
@@ -130,14 +130,14 @@ extension ErrorTextTests {
             it
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.root("cluster: {insecure: true, advertise: 10.0.0.5:0}"),
             "8:38",
             """
             cluster.advertise: must be an IP address with a port, got "10.0.0.5:0"; the port must be 1 to 65535
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.root("cluster: {insecure: true, advertise: 10.0.0.5}"),
             "8:38",
             """
@@ -145,19 +145,19 @@ extension ErrorTextTests {
             such as 10.0.0.5:7946
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.root("cluster: {insecure: true, join: []}"),
             "8:33",
             "cluster.join: must be a list of members, got an empty list"
         ),
-        Fault(
+        ErrorCase(
             Sample.root("cluster: {insecure: true, join: [lb-2]}"),
             "8:34",
             """
             cluster.join[0]: must be HOST:PORT, got lb-2; a host and a port are needed, such as 10.0.0.5:7946
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.root(#"cluster: {insecure: true, join: ["fe80::1:7946"]}"#),
             "8:34",
             """
@@ -165,7 +165,7 @@ extension ErrorTextTests {
             "[::1]:7946"
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.root("cluster: {insecure: true, join: [/run/apus.sock]}"),
             "8:34",
             """
@@ -173,12 +173,12 @@ extension ErrorTextTests {
             address and a port
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.root("cluster: {insecure: true, join: [LB-2:7946, lb-3:7946, lb-2:7946]}"),
             "8:56",
             "cluster.join[2]: cluster.join[0] is the same member; remove one"
         ),
-        Fault(
+        ErrorCase(
             Sample.root(
                 "cluster: {insecure: true, join: [" + (1...65).map { "10.0.0.\($0):7946" }.joined(separator: ", ")
                     + "]}"

@@ -1,26 +1,26 @@
-extension ErrorTextTests {
-    static let datagrams: [Fault] = [
-        Fault(
+extension ErrorMessageTests {
+    static let datagrams: [ErrorCase] = [
+        ErrorCase(
             Sample.listener("sessions: {}"),
             "8:15",
             "listeners.web.sessions: applies only to listeners with protocol: udp; remove it"
         ),
-        Fault(
+        ErrorCase(
             Sample.listener("protocol: udp", "limits: {}"),
             "9:13",
             "listeners.web.limits: is not supported with protocol: udp; remove it"
         ),
-        Fault(
+        ErrorCase(
             Sample.listener("protocol: udp", "timeouts: {head: 1s}"),
             "9:16",
             "listeners.web.timeouts.head: unknown key; known keys are idle"
         ),
-        Fault(
+        ErrorCase(
             Sample.listener("protocol: udp", "sessions: {limit: 0}"),
             "9:23",
             "listeners.web.sessions.limit: must be 1 to 1000000, got 0"
         ),
-        Fault(
+        ErrorCase(
             Sample.listener("protocol: udp", "socket: dns"),
             "9:13",
             """
@@ -28,14 +28,14 @@ extension ErrorTextTests {
             sessions.responses if datagrams are independent, or use only an address
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.pools + "listeners:\n  web: {address: unix:/run/a, protocol: udp, pool: api}\n",
             "5:18",
             """
             listeners.web.address: must be an IP address with a port, got "unix:/run/a"; UDP has no Unix sockets
             """
         ),
-        Fault(
+        ErrorCase(
             """
             pools:
               api: {backends: [10.0.0.1:8000], tls: {verify: false}, send_proxy: v2}
@@ -45,7 +45,7 @@ extension ErrorTextTests {
             "4:51",
             "listeners.dns.pool: api has tls and send_proxy, which UDP does not support; use another pool"
         ),
-        Fault(
+        ErrorCase(
             """
             pools:
               api: {backends: [unix:/run/a]}
@@ -55,22 +55,22 @@ extension ErrorTextTests {
             "4:51",
             "listeners.dns.pool: api has a backend on a Unix socket, which datagrams cannot reach; use another pool"
         ),
-        Fault(
+        ErrorCase(
             Sample.pool("health_check: {type: udp}"),
             "8:19",
             "pools.api.health_check.send: required key is missing; the datagram to send"
         ),
-        Fault(
+        ErrorCase(
             Sample.pool("health_check: {send: a}"),
             "8:26",
             "pools.api.health_check.send: applies only to checks of type tcp and udp; remove it or add the type"
         ),
-        Fault(
+        ErrorCase(
             Sample.pool("health_check: {type: udp, send: {hex: 0a1}}"),
             "8:43",
             #"pools.api.health_check.send.hex: must be pairs of hexadecimal digits such as "0a 1b", got 0a1"#
         ),
-        Fault(
+        ErrorCase(
             Sample.pool(#"health_check: {type: udp, send: ""}"#),
             "8:37",
             "pools.api.health_check.send: must be 1 to 1024 bytes long, got 0"

@@ -1,26 +1,26 @@
-extension ErrorTextTests {
-    static let health: [Fault] = [
-        Fault(
+extension ErrorMessageTests {
+    static let health: [ErrorCase] = [
+        ErrorCase(
             Sample.pool("health_check: {type: grpc}"),
             "8:19",
             "pools.api.health_check: gRPC needs protocol: h2; add it to the pool"
         ),
-        Fault(
+        ErrorCase(
             Sample.pool("health_check: {service: shop.Orders}"),
             "8:29",
             "pools.api.health_check.service: applies only to checks of type grpc; remove it or add type: grpc"
         ),
-        Fault(
+        ErrorCase(
             Sample.pool("health_check: {type: ping}"),
             "8:26",
             "pools.api.health_check.type: must be http, tcp, udp or grpc, got ping"
         ),
-        Fault(
+        ErrorCase(
             Sample.pool("health_check: {type: tcp, path: /}"),
             "8:37",
             "pools.api.health_check.path: applies only to checks of type http; remove it or the type"
         ),
-        Fault(
+        ErrorCase(
             Sample.pool("health_check: {path: health}"),
             "8:26",
             """
@@ -28,12 +28,12 @@ extension ErrorTextTests {
              spaces and no #
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.pool(#"health_check: {host: "a b"}"#),
             "8:26",
             #"pools.api.health_check.host: must be a host such as app.example or app.example:8000, got "a b""#
         ),
-        Fault(
+        ErrorCase(
             Sample.pool("health_check: {expected_statuses: [99]}"),
             "8:40",
             """
@@ -41,7 +41,7 @@ extension ErrorTextTests {
             "200-299", got 99
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.pool(#"health_check: {expected_statuses: ["299-200"]}"#),
             "8:40",
             """
@@ -49,32 +49,32 @@ extension ErrorTextTests {
             "200-299", got "299-200"
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.pool("health_check: {expected_statuses: []}"),
             "8:39",
             "pools.api.health_check.expected_statuses: must be a list of statuses, got an empty list"
         ),
-        Fault(
+        ErrorCase(
             Sample.pool("health_check: {method: get}"),
             "8:28",
             "pools.api.health_check.method: must be a method such as GET or HEAD, got get; methods are uppercase: GET"
         ),
-        Fault(
+        ErrorCase(
             Sample.pool("health_check: {method: CONNECT}"),
             "8:28",
             "pools.api.health_check.method: must be a method such as GET or HEAD, got CONNECT"
         ),
-        Fault(
+        ErrorCase(
             Sample.pool("health_check: {type: tcp, headers: {a: b}}"),
             "8:40",
             "pools.api.health_check.headers: applies only to checks of type http; remove it or the type"
         ),
-        Fault(
+        ErrorCase(
             Sample.pool("health_check: {headers: {Host: a}}"),
             "8:30",
             "pools.api.health_check.headers.Host: host cannot be set in headers; use the host key"
         ),
-        Fault(
+        ErrorCase(
             Sample.pool("health_check: {headers: {Content-Length: 5}}"),
             "8:30",
             """
@@ -82,7 +82,7 @@ extension ErrorTextTests {
             and is set by Apus; leave it out
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.pool(#"health_check: {headers: {a: "b\r\nc: d"}}"#),
             "8:33",
             """
@@ -90,32 +90,32 @@ extension ErrorTextTests {
             control characters; encode the rest
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.pool("health_check: {method: HEAD, expect: ok}"),
             "8:42",
             "pools.api.health_check.expect: a response to HEAD has no body; remove it or the method"
         ),
-        Fault(
+        ErrorCase(
             Sample.pool("health_check: {expect: {regex: (}}"),
             "8:36",
             "pools.api.health_check.expect.regex: must be a regular expression (PCRE2): missing closing parenthesis"
         ),
-        Fault(
+        ErrorCase(
             Sample.pool("health_check: {expect: {regex: a, hex: 00}}"),
             "8:28",
             "pools.api.health_check.expect: must have exactly one of hex and regex"
         ),
-        Fault(
+        ErrorCase(
             Sample.pool("health_check: {interval: 0ms}"),
             "8:30",
             "pools.api.health_check.interval: must be 1ms to 24h, got 0ms"
         ),
-        Fault(
+        ErrorCase(
             Sample.pool("health_check: {unhealthy_threshold: 0}"),
             "8:41",
             "pools.api.health_check.unhealthy_threshold: must be 1 to 100, got 0"
         ),
-        Fault(
+        ErrorCase(
             Sample.pool("health_check: {rise: 1}"),
             "8:20",
             """
@@ -123,7 +123,7 @@ extension ErrorTextTests {
             expected_statuses, service, send, expect, port, interval, timeout, healthy_threshold, unhealthy_threshold
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.pool("health_check: off"),
             "8:19",
             """
@@ -131,7 +131,7 @@ extension ErrorTextTests {
             expected_statuses, service, send, expect, port, interval, timeout, healthy_threshold, unhealthy_threshold, got off
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.pool("passive_health: true"),
             "8:21",
             """
@@ -139,29 +139,29 @@ extension ErrorTextTests {
             statuses, window, base_ejection, max_ejection, max_ejected_percent, got true
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.pool("passive_health: {statuses: [503, 404]}"),
             "8:38",
             """
             pools.api.passive_health.statuses[1]: must be a status 500 to 599, or a range such as "500-599", got 404
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.pool("passive_health: {window: 2d}"),
             "8:30",
             "pools.api.passive_health.window: must be 0s to 24h, got 2d"
         ),
-        Fault(
+        ErrorCase(
             Sample.pool("passive_health: {max_ejected_percent: 101}"),
             "8:43",
             "pools.api.passive_health.max_ejected_percent: must be 0 to 100, got 101"
         ),
-        Fault(
+        ErrorCase(
             Sample.pool("passive_health: {base_ejection: 10s, max_ejection: 5s}"),
             "8:56",
             "pools.api.passive_health.max_ejection: must not be shorter than base_ejection (10s)"
         ),
-        Fault(
+        ErrorCase(
             Sample.pool("passive_health: {consecutive_failures: 0}"),
             "8:44",
             "pools.api.passive_health.consecutive_failures: must be 1 to 10000, got 0"

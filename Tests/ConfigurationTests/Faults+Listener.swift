@@ -1,37 +1,37 @@
-extension ErrorTextTests {
-    static let listeners: [Fault] = [
-        Fault(
+extension ErrorMessageTests {
+    static let listeners: [ErrorCase] = [
+        ErrorCase(
             Sample.listener("protocol: https"),
             "8:15",
             #"listeners.web.protocol: must be http, tcp or udp, got https; did you mean "http"?"#
         ),
-        Fault(
+        ErrorCase(
             Sample.listener("socket: a b"),
             "8:13",
             "listeners.web.socket: must be the FileDescriptorName= of a socket unit, such as http, got \"a b\""
         ),
-        Fault(Sample.listener("timeout: {}"), "8:5", #"listeners.web.timeout: unknown key; did you mean "timeouts"?"#),
-        Fault(
+        ErrorCase(Sample.listener("timeout: {}"), "8:5", #"listeners.web.timeout: unknown key; did you mean "timeouts"?"#),
+        ErrorCase(
             Sample.listener("routes: [{pool: api}]"),
             "7:11",
             "listeners.web.pool: pool and routes exclude each other; make the pool the last of the routes"
         ),
-        Fault(
+        ErrorCase(
             Sample.pools + "listeners:\n  web:\n    address: 0.0.0.0:8080\n",
             "6:5",
             "listeners.web: needs pool, or routes that name pools"
         ),
-        Fault(
+        ErrorCase(
             Sample.pools + "listeners:\n  web:\n    pool: api\n",
             "6:5",
             "listeners.web.address: required key is missing; where it listens, such as 0.0.0.0:8080"
         ),
-        Fault(
+        ErrorCase(
             Sample.pools + "listeners: {}\n",
             "4:12",
             "listeners: must be a mapping of listeners, got an empty mapping"
         ),
-        Fault(
+        ErrorCase(
             Sample.pools + "listeners:\n  we/b: {address: 0.0.0.0:80, pool: api}\n",
             "5:3",
             """
@@ -39,7 +39,7 @@ extension ErrorTextTests {
             a letter or digit
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.address("127.0.0.1:9901"),
             "6:14",
             """
@@ -47,32 +47,32 @@ extension ErrorTextTests {
             address or port
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.address("0.0.0.0:80") + "  two: {address: 0.0.0.0:80, pool: api}\n",
             "8:18",
             #"listeners.two.address: "0.0.0.0:80" is taken by listeners.web.address; choose another address or port"#
         ),
-        Fault(
+        ErrorCase(
             Sample.address(#""[::1]:80""#) + "  two: {address: \"[0:0::0:1]:80\", pool: api}\n",
             "8:18",
             #"listeners.two.address: "[0:0::0:1]:80" is taken by listeners.web.address; choose another address or port"#
         ),
-        Fault(
+        ErrorCase(
             Sample.address("unix:/run/a") + "  two: {address: unix:/run/a, pool: api}\n",
             "8:18",
             #"listeners.two.address: "unix:/run/a" is taken by listeners.web.address; choose another address or port"#
         ),
-        Fault(
+        ErrorCase(
             Sample.address("0.0.0.0:80") + "  two: {address: \"[::]:80\", pool: api}\n",
             "8:18",
             #"listeners.two.address: "[::]:80" is taken by listeners.web.address; choose another address or port"#
         ),
-        Fault(
+        ErrorCase(
             Sample.address("10.0.0.1:80") + "  two: {address: 0.0.0.0:80, pool: api}\n",
             "8:18",
             #"listeners.two.address: "0.0.0.0:80" is taken by listeners.web.address; choose another address or port"#
         ),
-        Fault(
+        ErrorCase(
             Sample.address("0.0.0.0:9901"),
             "6:14",
             """
@@ -80,7 +80,7 @@ extension ErrorTextTests {
             address or port
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.address("0.0.0.0:80\n    socket: http") + "  two: {socket: http, pool: api}\n",
             "9:17",
             """
@@ -90,8 +90,8 @@ extension ErrorTextTests {
         ),
     ]
 
-    static let addresses: [Fault] = [
-        Fault(
+    static let addresses: [ErrorCase] = [
+        ErrorCase(
             Sample.address(":8080"),
             "6:14",
             """
@@ -99,7 +99,7 @@ extension ErrorTextTests {
             0.0.0.0:8080 for all IPv4 addresses or "[::]:8080" for all addresses
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.address(#""*:8080""#),
             "6:14",
             """
@@ -107,7 +107,7 @@ extension ErrorTextTests {
             0.0.0.0:8080 for all IPv4 addresses or "[::]:8080" for all addresses
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.address("8080"),
             "6:14",
             """
@@ -115,7 +115,7 @@ extension ErrorTextTests {
             are needed, such as 0.0.0.0:8080
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.address("localhost:8080"),
             "6:14",
             """
@@ -123,7 +123,7 @@ extension ErrorTextTests {
             are not looked up here; write an IP address
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.address("0.0.0.0"),
             "6:14",
             """
@@ -131,7 +131,7 @@ extension ErrorTextTests {
             port are needed, such as 0.0.0.0:8080
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.address("0.0.0.0:65536"),
             "6:14",
             """
@@ -139,7 +139,7 @@ extension ErrorTextTests {
             port must be 0 to 65535
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.address("0.0.0.0:http"),
             "6:14",
             """
@@ -147,7 +147,7 @@ extension ErrorTextTests {
              must be 0 to 65535
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.address("10.0.0.256:80"),
             "6:14",
             """
@@ -155,7 +155,7 @@ extension ErrorTextTests {
              address is four numbers 0 to 255 without leading zeros
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.address("10.0.0.01:80"),
             "6:14",
             """
@@ -163,7 +163,7 @@ extension ErrorTextTests {
             address is four numbers 0 to 255 without leading zeros
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.address(#""::1:80""#),
             "6:14",
             """
@@ -171,7 +171,7 @@ extension ErrorTextTests {
             address in brackets, such as "[::1]:8080"
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.address(#""[::1]""#),
             "6:14",
             """
@@ -179,7 +179,7 @@ extension ErrorTextTests {
             such as [::1]:8080
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.address(#""[::g]:80""#),
             "6:14",
             """
@@ -187,7 +187,7 @@ extension ErrorTextTests {
             brackets is not an IPv6 address
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.address(#""[::1:80""#),
             "6:14",
             """
@@ -195,7 +195,7 @@ extension ErrorTextTests {
              is missing
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.address("http://0.0.0.0:80"),
             "6:14",
             """
@@ -203,7 +203,7 @@ extension ErrorTextTests {
             leave the scheme and the path out
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.address("/run/apus.sock"),
             "6:14",
             """
@@ -211,7 +211,7 @@ extension ErrorTextTests {
             unix:PATH for a Unix socket
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.address("unix:apus.sock"),
             "6:14",
             """
@@ -219,7 +219,7 @@ extension ErrorTextTests {
             path of a Unix socket must be absolute, such as unix:/run/apus/app.sock
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.address("unix:/" + String(repeating: "a", count: 107)),
             "6:14",
             """
@@ -228,12 +228,12 @@ extension ErrorTextTests {
              at most 107 bytes
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.address("[1, 2]"),
             "6:14",
             "listeners.web.address: must be an IP address with a port, or unix:PATH, got a list"
         ),
-        Fault(
+        ErrorCase(
             Sample.address(""),
             "6:13",
             "listeners.web.address: must be an IP address with a port, or unix:PATH, got nothing"

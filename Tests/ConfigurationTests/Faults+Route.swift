@@ -1,16 +1,16 @@
-extension ErrorTextTests {
-    static let routes: [Fault] = [
-        Fault(
+extension ErrorMessageTests {
+    static let routes: [ErrorCase] = [
+        ErrorCase(
             Sample.routes("- pool: apj"),
             "8:15",
             #"listeners.web.routes[0].pool: no pool is named "apj"; did you mean "api"?"#
         ),
-        Fault(
+        ErrorCase(
             Sample.routes("- pool: shop"),
             "8:15",
             #"listeners.web.routes[0].pool: no pool is named "shop"; pools are api"#
         ),
-        Fault(
+        ErrorCase(
             Sample.routes("- match: {}"),
             "8:9",
             """
@@ -18,22 +18,22 @@ extension ErrorTextTests {
             redirect, respond or files
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.routes("- pool: [api]"),
             "8:15",
             "listeners.web.routes[0].pool: must be the name of a pool, got a list"
         ),
-        Fault(
+        ErrorCase(
             Sample.routes("- files: /"),
             "8:16",
             "listeners.web.routes[0].files: would expose all files on the host; name the directory to serve"
         ),
-        Fault(
+        ErrorCase(
             Sample.routes("- files: www"),
             "8:16",
             "listeners.web.routes[0].files: must be the absolute path of a directory, got www"
         ),
-        Fault(
+        ErrorCase(
             Sample.routes("- files: {folder: /srv, try: [index.html]}"),
             "8:37",
             """
@@ -41,12 +41,12 @@ extension ErrorTextTests {
             /index.html, got index.html
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.routes("- {files: /srv, mirror: {pool: api}}"),
             "8:31",
             "listeners.web.routes[0].mirror: has no effect with files, which uses no backend; remove it"
         ),
-        Fault(
+        ErrorCase(
             Sample.routes("- {pool: api, weight: 1}"),
             "8:21",
             """
@@ -56,7 +56,7 @@ extension ErrorTextTests {
             response_rules, basic_auth, forward_auth, openid, jwt, cors, request_id
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.routes("- api"),
             "8:9",
             """
@@ -66,7 +66,7 @@ extension ErrorTextTests {
             response_rules, basic_auth, forward_auth, openid, jwt, cors, request_id, got api
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.routes("- pool: api", "- {match: {path: /a}, pool: api}"),
             "9:9",
             """
@@ -74,7 +74,7 @@ extension ErrorTextTests {
             that route to the end
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.routes("- {match: {}, pool: api}", "- pool: api"),
             "9:9",
             """
@@ -82,17 +82,17 @@ extension ErrorTextTests {
             that route to the end
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.routes("- {match: {path: /a, path_prefix: /b}, pool: api}"),
             "8:17",
             "listeners.web.routes[0].match: path and path_prefix exclude each other; keep one"
         ),
-        Fault(
+        ErrorCase(
             Sample.routes("- {match: {path: a}, pool: api}"),
             "8:24",
             "listeners.web.routes[0].match.path: must be a path such as /v1, got a; a path begins with /"
         ),
-        Fault(
+        ErrorCase(
             Sample.routes("- {match: {path: /a?b=1}, pool: api}"),
             "8:24",
             """
@@ -100,7 +100,7 @@ extension ErrorTextTests {
             ? or #; use the query key for parameters
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.routes("- {match: {path_prefix: /a/../b}, pool: api}"),
             "8:31",
             """
@@ -109,7 +109,7 @@ extension ErrorTextTests {
             paths; write the path without . and .. segments
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.routes("- {match: {path_prefix: /ä}, pool: api}"),
             "8:31",
             """
@@ -117,7 +117,7 @@ extension ErrorTextTests {
             spaces and non-ASCII characters
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.routes("- {match: {path_regex: /a(b}, pool: api}"),
             "8:30",
             """
@@ -125,7 +125,7 @@ extension ErrorTextTests {
             parenthesis
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.routes(#"- {match: {path_regex: ""}, pool: api}"#),
             "8:30",
             """
@@ -133,7 +133,7 @@ extension ErrorTextTests {
             match nothing but empty text
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.routes("- {match: {prefix: /a}, pool: api}"),
             "8:18",
             """
@@ -141,47 +141,47 @@ extension ErrorTextTests {
             path_regex, methods, headers, cookies, query, maps, body, client
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.routes("- {match: {methods: [get]}, pool: api}"),
             "8:28",
             "listeners.web.routes[0].match.methods[0]: methods are case-sensitive; write GET"
         ),
-        Fault(
+        ErrorCase(
             Sample.routes("- {match: {methods: [GET, GET]}, pool: api}"),
             "8:33",
             "listeners.web.routes[0].match.methods[1]: GET is listed twice; keep one"
         ),
-        Fault(
+        ErrorCase(
             Sample.routes("- {match: {methods: []}, pool: api}"),
             "8:27",
             "listeners.web.routes[0].match.methods: must be a list of methods, got an empty list"
         ),
-        Fault(
+        ErrorCase(
             Sample.routes(#"- {match: {methods: ["A B"]}, pool: api}"#),
             "8:28",
             #"listeners.web.routes[0].match.methods[0]: must be a method such as GET, got "A B"; write a list: ["A", "B"]"#
         ),
-        Fault(
+        ErrorCase(
             Sample.routes("- {match: {methods: {a: b}}, pool: api}"),
             "8:27",
             "listeners.web.routes[0].match.methods: must be a method such as GET, got a mapping"
         ),
-        Fault(
+        ErrorCase(
             Sample.routes(#"- {match: {headers: {"a b": c}}, pool: api}"#),
             "8:28",
             "listeners.web.routes[0].match.headers.a b: not a valid header name; use letters, digits and -"
         ),
-        Fault(
+        ErrorCase(
             Sample.routes("- {match: {headers: {a: b, A: c}}, pool: api}"),
             "8:34",
             "listeners.web.routes[0].match.headers.A: the name is given twice, in another case; keep one"
         ),
-        Fault(
+        ErrorCase(
             Sample.routes("- {match: {headers: [a]}, pool: api}"),
             "8:27",
             "listeners.web.routes[0].match.headers: must be a mapping of header names and values, got a list"
         ),
-        Fault(
+        ErrorCase(
             Sample.routes("- {match: {headers: {a: }}, pool: api}"),
             "8:31",
             """
@@ -189,27 +189,27 @@ extension ErrorTextTests {
             present, got nothing
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.routes("- {match: {headers: {a: {prefix: b, exact: c}}}, pool: api}"),
             "8:31",
             "listeners.web.routes[0].match.headers.a: must have exactly one of exact, prefix, regex and present"
         ),
-        Fault(
+        ErrorCase(
             Sample.routes("- {match: {headers: {a: {prefx: b}}}, pool: api}"),
             "8:32",
             #"listeners.web.routes[0].match.headers.a.prefx: unknown key; did you mean "prefix"?"#
         ),
-        Fault(
+        ErrorCase(
             Sample.routes(#"- {match: {headers: {a: {prefix: ""}}}, pool: api}"#),
             "8:40",
             "listeners.web.routes[0].match.headers.a.prefix: must not be empty; {present: true} matches any value"
         ),
-        Fault(
+        ErrorCase(
             Sample.routes("- {match: {headers: {a: {present: 1}}}, pool: api}"),
             "8:41",
             "listeners.web.routes[0].match.headers.a.present: must be true or false, got 1"
         ),
-        Fault(
+        ErrorCase(
             Sample.routes(#"- {match: {headers: {a: {regex: "("}}}, pool: api}"#),
             "8:39",
             """
@@ -217,7 +217,7 @@ extension ErrorTextTests {
              parenthesis
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.routes("- {match: {query: {a: \"\\n\"}}, pool: api}"),
             "8:29",
             """
@@ -225,25 +225,25 @@ extension ErrorTextTests {
              values; remove them
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.routes(#"- {match: {cookies: {"a=b": c}}, pool: api}"#),
             "8:28",
             "listeners.web.routes[0].match.cookies.a=b: not a valid cookie name; use letters, digits and -"
         ),
-        Fault(
+        ErrorCase(
             Sample.routes(#"- {match: {query: {"": c}}, pool: api}"#),
             "8:26",
             "listeners.web.routes[0].match.query.: not a valid parameter name; use letters, digits and -"
         ),
-        Fault(
+        ErrorCase(
             Sample.routes("- {match: {query: {a: " + String(repeating: "b", count: 4_097) + "}}, pool: api}"),
             "8:29",
             "listeners.web.routes[0].match.query.a: must be at most 4096 bytes long, got 4097"
         ),
     ]
 
-    static let hosts: [Fault] = [
-        Fault(
+    static let hosts: [ErrorCase] = [
+        ErrorCase(
             Sample.routes("- {match: {host: api.example:80}, pool: api}"),
             "8:24",
             """
@@ -251,7 +251,7 @@ extension ErrorTextTests {
             "api.example:80"; leave the port out; requests match on any port
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.routes(#"- {match: {host: "*"}, pool: api}"#),
             "8:24",
             """
@@ -259,7 +259,7 @@ extension ErrorTextTests {
             "*"; leave host out to match every host
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.routes(#"- {match: {host: "a.*.b"}, pool: api}"#),
             "8:24",
             """
@@ -267,7 +267,7 @@ extension ErrorTextTests {
             "a.*.b"; * is allowed only at the beginning, as in "*.example.com"
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.routes(#"- {match: {host: "*."}, pool: api}"#),
             "8:24",
             """
@@ -275,7 +275,7 @@ extension ErrorTextTests {
             "*."; leave the final dot out
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.routes("- {match: {host: http://a}, pool: api}"),
             "8:24",
             """
@@ -283,7 +283,7 @@ extension ErrorTextTests {
             "http://a"; leave the scheme and the path out
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.routes("- {match: {host: a.}, pool: api}"),
             "8:24",
             """
@@ -291,7 +291,7 @@ extension ErrorTextTests {
             a.; leave the final dot out
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.routes("- {match: {host: ä.example}, pool: api}"),
             "8:24",
             """
@@ -299,7 +299,7 @@ extension ErrorTextTests {
             "ä.example"; write an international name in its xn-- form
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.routes("- {match: {host: a..b}, pool: api}"),
             "8:24",
             """
@@ -307,7 +307,7 @@ extension ErrorTextTests {
             a..b; a name has labels of letters, digits and -
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.routes(#"- {match: {host: "[::1]:80"}, pool: api}"#),
             "8:24",
             """
@@ -315,7 +315,7 @@ extension ErrorTextTests {
             "[::1]:80"; leave the port out; requests match on any port
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.routes(#"- {match: {host: "[::x]"}, pool: api}"#),
             "8:24",
             """
@@ -323,12 +323,12 @@ extension ErrorTextTests {
             "[::x]"; invalid IPv6 address
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.routes("- {match: {host: []}, pool: api}"),
             "8:24",
             "listeners.web.routes[0].match.host: must be a list of hosts, got an empty list"
         ),
-        Fault(
+        ErrorCase(
             Sample.routes("- {match: {host: [a, A]}, pool: api}"),
             "8:28",
             "listeners.web.routes[0].match.host[1]: A is listed twice; keep one"

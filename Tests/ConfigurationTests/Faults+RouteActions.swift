@@ -1,9 +1,9 @@
-extension ErrorTextTests {
-    private static func fault(_ line: String, _ column: Int, _ error: String) -> Fault {
-        Fault(Sample.routes(line), "8:\(column)", "listeners.web.routes[0]\(error)")
+extension ErrorMessageTests {
+    private static func fault(_ line: String, _ column: Int, _ error: String) -> ErrorCase {
+        ErrorCase(Sample.routes(line), "8:\(column)", "listeners.web.routes[0]\(error)")
     }
 
-    static let targets: [Fault] = [
+    static let targets: [ErrorCase] = [
         fault("- {pool: api, redirect: {scheme: https}}", 9, ": pool and redirect exclude each other; keep one"),
         fault(
             "- {pools: [{pool: apj, weight: 1}]}",
@@ -79,7 +79,7 @@ extension ErrorTextTests {
         ),
     ]
 
-    static let actions: [Fault] = [
+    static let actions: [ErrorCase] = [
         fault(
             #"- {pool: api, request_headers: {set: {x-a: "a\r\nb"}}}"#,
             50,
@@ -161,7 +161,7 @@ extension ErrorTextTests {
         fault("- {pool: api, upgrades: a b}", 31, #".upgrades: must be a protocol such as websocket, got "a b""#),
     ]
 
-    static let bodies: [Fault] = [
+    static let bodies: [ErrorCase] = [
         fault(
             "- {pool: api, match: {body: {json_pointer: a, equals: b}}}",
             50,

@@ -1,11 +1,11 @@
-extension ErrorTextTests {
-    static let values: [Fault] = [
-        Fault(
+extension ErrorMessageTests {
+    static let values: [ErrorCase] = [
+        ErrorCase(
             Sample.root("drain: {notice: 5}"),
             "8:17",
             "drain.notice: must be a duration such as 250ms, 5s, 2m or 1h, got 5; add a unit, such as 5s"
         ),
-        Fault(
+        ErrorCase(
             Sample.root("drain: {notice: 1.5s}"),
             "8:17",
             """
@@ -13,43 +13,43 @@ extension ErrorTextTests {
             smaller unit
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.root(#"drain: {notice: "5"}"#),
             "8:17",
             #"drain.notice: must be a duration such as 250ms, 5s, 2m or 1h, got "5"; add a unit, such as 5s"#
         ),
-        Fault(
+        ErrorCase(
             Sample.root("drain: {notice: 30s1m}"),
             "8:17",
             "drain.notice: must be a duration such as 250ms, 5s, 2m or 1h, got 30s1m"
         ),
-        Fault(Sample.root("drain: {notice: 25h}"), "8:17", "drain.notice: must be 0s to 24h, got 25h"),
-        Fault(
+        ErrorCase(Sample.root("drain: {notice: 25h}"), "8:17", "drain.notice: must be 0s to 24h, got 25h"),
+        ErrorCase(
             Sample.root("drain: {notice: -1s}"),
             "8:17",
             "drain.notice: must be a duration such as 250ms, 5s, 2m or 1h, got -1s"
         ),
-        Fault(
+        ErrorCase(
             Sample.root("drain: {deadline: soon}"),
             "8:19",
             "drain.deadline: must be a duration such as 250ms, 5s, 2m or 1h, got soon"
         ),
-        Fault(
+        ErrorCase(
             Sample.root("drain: {deadline: 99999999999999999999h}"),
             "8:19",
             "drain.deadline: must be a duration such as 250ms, 5s, 2m or 1h, got 99999999999999999999h"
         ),
-        Fault(
+        ErrorCase(
             Sample.root("drain: {deadline: 9223372036854775807h}"),
             "8:19",
             "drain.deadline: must be a duration such as 250ms, 5s, 2m or 1h, got 9223372036854775807h"
         ),
-        Fault(
+        ErrorCase(
             Sample.listener("timeouts: {head: 0s}"),
             "8:22",
             "listeners.web.timeouts.head: must be 1ms to 24h, got 0s"
         ),
-        Fault(
+        ErrorCase(
             Sample.listener("limits: {header_size: 64}"),
             "8:27",
             """
@@ -57,27 +57,27 @@ extension ErrorTextTests {
             unit, such as 64B
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.listener("limits: {header_size: 64KB}"),
             "8:27",
             "listeners.web.limits.header_size: must be a size such as 512B, 64KiB, 1MiB or 1GiB, got 64KB; write 64KiB"
         ),
-        Fault(
+        ErrorCase(
             Sample.listener("limits: {header_size: 64k}"),
             "8:27",
             "listeners.web.limits.header_size: must be a size such as 512B, 64KiB, 1MiB or 1GiB, got 64k; write 64KiB"
         ),
-        Fault(
+        ErrorCase(
             Sample.listener("limits: {header_size: 2MiB}"),
             "8:27",
             "listeners.web.limits.header_size: must be 1KiB to 1MiB, got 2MiB"
         ),
-        Fault(
+        ErrorCase(
             Sample.listener("limits: {header_size: 512B}"),
             "8:27",
             "listeners.web.limits.header_size: must be 1KiB to 1MiB, got 512B"
         ),
-        Fault(
+        ErrorCase(
             Sample.listener("limits: {body_size: 10MB}"),
             "8:25",
             """
@@ -85,37 +85,37 @@ extension ErrorTextTests {
             10MB; write 10MiB
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.listener("limits: {body_size: 2000GiB}"),
             "8:25",
             "listeners.web.limits.body_size: must be 0B to 1024GiB, got 2000GiB"
         ),
-        Fault(
+        ErrorCase(
             Sample.listener("limits: {body_size: none}"),
             "8:25",
             "listeners.web.limits.body_size: must be unlimited or a size such as 512B, 64KiB, 1MiB or 1GiB, got none"
         ),
-        Fault(
+        ErrorCase(
             Sample.listener("limits: {header_count: 0}"),
             "8:29",
             "listeners.web.limits.header_count: must be 1 to 1000, got 0"
         ),
-        Fault(
+        ErrorCase(
             Sample.listener("limits: {header_count: 1001}"),
             "8:29",
             "listeners.web.limits.header_count: must be 1 to 1000, got 1001"
         ),
-        Fault(
+        ErrorCase(
             Sample.listener("limits: {header_count: 010}"),
             "8:29",
             "listeners.web.limits.header_count: must be 1 to 1000, got 010"
         ),
-        Fault(
+        ErrorCase(
             Sample.listener("limits: {header_count: ten}"),
             "8:29",
             "listeners.web.limits.header_count: must be 1 to 1000, got ten"
         ),
-        Fault(Sample.pool("critical: maybe"), "8:15", "pools.api.critical: must be true or false, got maybe"),
-        Fault(Sample.pool("keepalive: [1]"), "8:16", "pools.api.keepalive: must be 0 to 10000, got a list"),
+        ErrorCase(Sample.pool("critical: maybe"), "8:15", "pools.api.critical: must be true or false, got maybe"),
+        ErrorCase(Sample.pool("keepalive: [1]"), "8:16", "pools.api.keepalive: must be 0 to 10000, got a list"),
     ]
 }

@@ -4,7 +4,7 @@ import Testing
 @testable import ApusConfiguration
 
 /// Valid files with bytes deleted, doubled and altered.
-@Suite struct FileTrials {
+@Suite struct ConfigurationFileFuzzTests {
     private static let pieces =
         "&*!|>'\"%@`{}[],#?:- \t\n\r~<=0\\".map(String.init) + [
             "\n  ", "\n- ", "\n\n", ": ", "&a ", "*a", "<<: ", "${env:A}", "${env:B|x}", "${file:secret}",
@@ -13,7 +13,7 @@ import Testing
         ]
 
     /// A valid file with random mutations, including moved lines.
-    private static func file(_ maker: inout InputMaker) -> [UInt8] {
+    private static func file(_ maker: inout FuzzInputGenerator) -> [UInt8] {
         var text = Array(Example.text.utf8)
         if maker.chance(20) {
             let lines = text.split(separator: UInt8(ascii: "\n"))

@@ -31,7 +31,7 @@ import Testing
 
     @Test func aSocketOfSystemdNeedsItsUDPSide() {
         func loads(datagrams: Set<String>?) -> Bool {
-            var host = SharedHost(sockets: ["https": [.ip("::", port: 443)]])
+            var host = HostInfo(sockets: ["https": [.ip("::", port: 443)]])
             host.datagramSockets = datagrams
             let yaml = "listeners: {web: {socket: https, pool: api, http3: true, \(Self.tls)}}\n" + Sample.pools
             return (try? Configuration.load(yaml: yaml, file: "apus.yaml", host: host, checkRegex: { _ in nil })) != nil

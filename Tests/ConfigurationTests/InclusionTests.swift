@@ -3,7 +3,7 @@ import Testing
 @testable import ApusConfiguration
 
 /// In-memory files and environment variables.
-struct FakeHost: Surroundings {
+struct FakeHost: ConfigurationEnvironment {
     var files: [String: String] = [:]
     var variables: [String: String] = [:]
 
@@ -50,7 +50,7 @@ struct FakeHost: Surroundings {
     }
 }
 
-@Suite struct InclusionTests {
+@Suite struct IncludeResolverTests {
     private static let main = "include: conf.d/*.yaml\nlisteners:\n  web: {address: 0.0.0.0:80, pool: b}\n"
 
     private static func pool(_ name: String) -> String { "pools:\n  \(name): {backends: [10.0.0.1:80]}\n" }

@@ -3,7 +3,7 @@ import Testing
 @testable import ApusConfiguration
 
 /// `${env:NAME}` and `${file:PATH}`.
-@Suite struct InsertionTests {
+@Suite struct VariableExpanderTests {
     private static let secret = "c2VjcmV0"
 
     private func host(_ yaml: String) -> FakeHost {

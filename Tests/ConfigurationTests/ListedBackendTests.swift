@@ -3,10 +3,10 @@ import Testing
 @testable import ApusConfiguration
 
 @Suite("Backend list files")
-struct ListedBackendTests {
+struct BackendListEntryTests {
     private func read(_ text: String) -> [String] {
         do throws(ConfigurationErrors) {
-            return try ListedBackend.list(bytes: Array(text.utf8), file: "web.yaml").map { backend in
+            return try BackendListEntry.list(bytes: Array(text.utf8), file: "web.yaml").map { backend in
                 let keys = [
                     backend.weight.map { "weight \($0)" }, backend.maxConnections.map { "max \($0)" },
                     backend.zone.map { "zone \($0)" }, backend.backup.map { "backup \($0)" },
@@ -59,7 +59,7 @@ struct ListedBackendTests {
         ]
     )
     func lines(text: String, isPlain: Bool) {
-        #expect((ListedBackend.lines(of: Array(text.utf8)) != nil) == isPlain)
+        #expect((BackendListEntry.lines(of: Array(text.utf8)) != nil) == isPlain)
         // The comment forces the YAML parser.
         #expect(read(text).map(Self.withoutLine) == read("# ours\n" + text).map(Self.withoutLine))
     }
@@ -119,7 +119,7 @@ struct ListedBackendTests {
         var template = Pool.Backend.template
         (template.weight, template.maxConnections, template.zone) = (5, 7, "z")
         (template.backup, template.addresses) = (3, .one)
-        var listed = ListedBackend(name: "a", address: .host("a", port: 1))
+        var listed = BackendListEntry(name: "a", address: .host("a", port: 1))
         var expected = template
         (expected.name, expected.address) = ("a", .host("a", port: 1))
         #expect(listed.backend(template) == expected)

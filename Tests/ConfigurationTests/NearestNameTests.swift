@@ -3,7 +3,7 @@ import Testing
 
 @testable import ApusConfiguration
 
-@Suite struct NearestNameTests {
+@Suite struct NameSuggestionTests {
     private let keys = ["address", "name", "weight", "max_connections", "health_check", "timeouts", "round_robin"]
 
     @Test(arguments: [
@@ -12,27 +12,27 @@ import Testing
         ("max_conn", "max_connections"), ("roundrobin", "round_robin"),
     ])
     func aSlipFindsTheName(_ written: String, _ meant: String) {
-        #expect(NearestName.of(written, among: keys) == meant)
+        #expect(NameSuggestion.of(written, among: keys) == meant)
     }
 
     @Test(arguments: ["", "x", "port", "certificate", "na", "sticky"])
     func anotherWordFindsNone(_ written: String) {
-        #expect(NearestName.of(written, among: keys) == nil)
+        #expect(NameSuggestion.of(written, among: keys) == nil)
     }
 
     private func distance(_ one: [UInt8], _ other: [UInt8]) -> Int {
-        NearestName.distance(one, other, limit: 100) ?? .max
+        NameSuggestion.distance(one, other, limit: 100) ?? .max
     }
 
     @Test func distanceIsGivenUpAboveItsLimitOnly() {
         let (word, other) = (Array("health_check".utf8), Array("wealth_cheque".utf8))
         #expect(distance(word, other) == 4)
-        #expect(NearestName.distance(word, other, limit: 4) == 4)
-        #expect(NearestName.distance(word, other, limit: 3) == nil)
+        #expect(NameSuggestion.distance(word, other, limit: 4) == 4)
+        #expect(NameSuggestion.distance(word, other, limit: 3) == nil)
     }
 
     @Test func distanceIsSymmetricZeroForEqualsAndOneForOneSlip() {
-        var random = InputMaker(seed: 7)
+        var random = FuzzInputGenerator(seed: 7)
         for _ in 0..<300 {
             let word = (0..<Int.random(in: 2..<12, using: &random)).map { _ in
                 UInt8.random(in: 97...100, using: &random)

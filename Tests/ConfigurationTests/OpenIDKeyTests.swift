@@ -3,7 +3,7 @@ import Testing
 @testable import ApusConfiguration
 
 @Suite("OIDC settings")
-struct OpenIDKeyTests {
+struct OIDCSettingsTests {
     private static let client = "issuer: \"https://login.example\", client_id: site"
 
     @Test("a route inherits the listener's client and unset values")

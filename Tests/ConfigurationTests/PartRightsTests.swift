@@ -3,14 +3,14 @@ import Testing
 @testable import ApusConfiguration
 
 /// Settings that fragments may not use, since their authors are untrusted.
-@Suite struct PartRightsTests {
+@Suite struct FragmentPermissionTests {
     /// The errors of a fragment whose pool and route have these keys.
     private func faults(pool: String = "backends: [10.1.0.1:80]", route: String = "pool: app") throws -> [String] {
         let file = try load(Sample.minimal + "docker: {listener: web}\n")
         let yaml = "{pools: {app: {\(pool)}}, listeners: {web: {routes: [{match: {host: a.test}, \(route)}]}}}"
-        var merger = PartMerger()
-        let part = try ConfigurationPart("container a", yaml: yaml)
-        let (whole, faults) = merger.join(PartTable([part]), to: file, checkRegex: { _ in nil }) { file in
+        var merger = FragmentMerger()
+        let part = try ConfigurationFragment("container a", yaml: yaml)
+        let (whole, faults) = merger.join(FragmentTable([part]), to: file, checkRegex: { _ in nil }) { file in
             // A fragment must not learn whether a file exists.
             Issue.record("\(file) is looked at")
             return []
@@ -59,16 +59,16 @@ import Testing
     @Test(arguments: ["${env:HOME}", "${file:/etc/hostname}"])
     func textsOfTheEnvironmentAndOfFilesAreNotInserted(text: String) throws {
         let start = SourceLocation(line: 1, column: 1)
-        func mapping(_ key: String, _ value: Tree.Value) -> Tree.Value {
-            .mapping([Tree.Entry(key: key, keyLocation: start, tree: Tree(value: value, location: start))])
+        func mapping(_ key: String, _ value: ConfigurationTree.Value) -> ConfigurationTree.Value {
+            .mapping([ConfigurationTree.Entry(key: key, keyLocation: start, tree: ConfigurationTree(value: value, location: start))])
         }
-        let route = Tree(value: mapping("respond", mapping("body", .plain(text))), location: start)
-        let tree = Tree(value: mapping("listeners", mapping("web", mapping("routes", .list([route])))), location: start)
-        var merger = PartMerger()
+        let route = ConfigurationTree(value: mapping("respond", mapping("body", .plain(text))), location: start)
+        let tree = ConfigurationTree(value: mapping("listeners", mapping("web", mapping("routes", .list([route])))), location: start)
+        var merger = FragmentMerger()
         let file = try load("listeners: {web: {address: '0.0.0.0:80'}}\ndocker: {listener: web}\n")
-        let part = ConfigurationPart(origin: "container a", created: 0, tree: tree)
-        let (whole, faults) = merger.join(PartTable([part]), to: file) { _ in nil }
-        #expect(whole.listeners[0].allRoutes.map(\.target) == [.respond(Route.FixedAnswer(body: text))])
+        let part = ConfigurationFragment(origin: "container a", created: 0, tree: tree)
+        let (whole, faults) = merger.join(FragmentTable([part]), to: file) { _ in nil }
+        #expect(whole.listeners[0].allRoutes.map(\.target) == [.respond(Route.DirectResponse(body: text))])
         #expect(faults.map(\.isWarning) == [true])
     }
 }

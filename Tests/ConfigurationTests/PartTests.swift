@@ -3,7 +3,7 @@ import Testing
 @testable import ApusConfiguration
 
 /// Merging fragments into the static configuration.
-@Suite struct PartTests {
+@Suite struct FragmentMergerTests {
     /// A configuration whose listener `web` has these static routes and accepts container routes.
     private func file(_ routes: String = "", listener: String = "") throws -> Configuration {
         try load(
@@ -21,9 +21,9 @@ import Testing
 
     /// A fragment of the container `NAME` with one pool `app` and these routes.
     private func part(_ name: String, created: Int = 0, pool: String = "", routes: String...) throws
-        -> ConfigurationPart
+        -> ConfigurationFragment
     {
-        try ConfigurationPart(
+        try ConfigurationFragment(
             "container \(name)",
             created: created,
             yaml: """
@@ -33,11 +33,11 @@ import Testing
         )
     }
 
-    private func join(_ parts: ConfigurationPart..., to file: Configuration) -> (
+    private func join(_ parts: ConfigurationFragment..., to file: Configuration) -> (
         configuration: Configuration, faults: [String]
     ) {
-        var merger = PartMerger()
-        let (configuration, faults) = merger.join(PartTable(parts), to: file) { $0.contains("(") ? "no" : nil }
+        var merger = FragmentMerger()
+        let (configuration, faults) = merger.join(FragmentTable(parts), to: file) { $0.contains("(") ? "no" : nil }
         return (configuration, faults.map(\.description))
     }
 
@@ -92,7 +92,7 @@ import Testing
         )
         #expect(faults == [])
         let route = try #require(whole.listeners[0].allRoutes.first { $0.mirror != nil })
-        #expect(route.target == .split([Route.Share(pool: 3, weight: 1)], key: nil))
+        #expect(route.target == .split([Route.WeightedTarget(pool: 3, weight: 1)], key: nil))
         #expect(route.mirror?.pool == 3)
         guard case .service(let service) = route.authentication else { throw Missing() }
         #expect(service.pool == 3)
@@ -237,7 +237,7 @@ import Testing
             #expect(!faults.isEmpty)
         }
         let (whole, faults) = join(
-            try ConfigurationPart(
+            try ConfigurationFragment(
                 "container a",
                 yaml: "listeners: {web: {routes: [{match: {host: a.test}, pool: own}]}}"
             ),
@@ -252,7 +252,7 @@ import Testing
     @Test func listenersThatTheFileDoesNotOpenGetNothing() throws {
         let file = try file()
         let (whole, faults) = join(
-            try ConfigurationPart("container a", yaml: "listeners: {inner: {routes: [{respond: {status: 200}}]}}"),
+            try ConfigurationFragment("container a", yaml: "listeners: {inner: {routes: [{respond: {status: 200}}]}}"),
             to: file
         )
         #expect(whole == file)
@@ -266,7 +266,7 @@ import Testing
     @Test func twoPoolsNeverHaveOneName() throws {
         let (whole, faults) = join(
             try part("a", created: 1, routes: "{match: {host: a.test}, pool: app}"),
-            ConfigurationPart(
+            ConfigurationFragment(
                 origin: "service a",
                 created: 2,
                 tree: try part("a", routes: "{match: {host: b.test}, pool: app}").tree
@@ -319,11 +319,11 @@ import Testing
     }
 
     @Test func aPartIsReadAgainOnlyWhenItOrTheFileHasChanged() throws {
-        var merger = PartMerger()
+        var merger = FragmentMerger()
         var count = 0
-        func join(_ parts: [ConfigurationPart], to file: Configuration) -> [String] {
+        func join(_ parts: [ConfigurationFragment], to file: Configuration) -> [String] {
             count = 0
-            let whole = merger.join(PartTable(parts), to: file) { _ in
+            let whole = merger.join(FragmentTable(parts), to: file) { _ in
                 count += 1
                 return nil
             }

@@ -31,43 +31,43 @@ import Testing
     }
 
     @Test(arguments: faults)
-    func whatIsWrongIsTold(_ fault: Fault) {
+    func whatIsWrongIsTold(_ fault: ErrorCase) {
         #expect(failures(of: fault.yaml) == [fault.error])
     }
 
     static let faults = [
-        Fault(
+        ErrorCase(
             Sample.root("node: {max_memory: 1MiB}"),
             "8:20",
             "node.max_memory: must be 16MiB to 1048576GiB, got 1MiB"
         ),
-        Fault(
+        ErrorCase(
             Sample.listener("max_connections: 0"),
             "8:22",
             "listeners.web.max_connections: must be 1 to 10000000, got 0"
         ),
-        Fault(
+        ErrorCase(
             Sample.listener("rate_limit: {per: 1s}"),
             "8:17",
             "listeners.web.rate_limit.requests: required key is missing; the number allowed per period, such as 100"
         ),
-        Fault(
+        ErrorCase(
             Sample.listener("rate_limit: {requests: 0}"),
             "8:28",
             "listeners.web.rate_limit.requests: must be 1 to 1000000, got 0"
         ),
-        Fault(
+        ErrorCase(
             Sample.listener("rate_limit: {requests: 5, per: 10ms}"),
             "8:36",
             "listeners.web.rate_limit.per: must be 1s to 24h, got 10ms"
         ),
-        Fault(
+        ErrorCase(
             Sample.listener("rate_limit: {requests: 5, key: ip}"),
             "8:36",
             "listeners.web.rate_limit.key: must be client_ip, path, {header: NAME}, {cookie: NAME}"
                 + " or a template such as \"${client_ip} ${host}\", got ip"
         ),
-        Fault(
+        ErrorCase(
             Sample.routes("- {redirect: {scheme: https}, rate_limit: {requests: 5}}"),
             "8:49",
             "listeners.web.routes[0].rate_limit: has no effect with redirect, which uses no backend; remove it"

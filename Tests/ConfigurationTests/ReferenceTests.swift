@@ -3,7 +3,7 @@ import Testing
 @testable import ApusConfiguration
 
 /// YAML anchors, aliases and merge keys.
-@Suite struct ReferenceTests {
+@Suite struct YAMLAliasTests {
     @Test func aReferenceStandsForWhatItNames() throws {
         let yaml = """
             x-check: &check {path: /health, interval: 2s}

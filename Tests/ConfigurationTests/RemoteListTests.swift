@@ -59,11 +59,11 @@ struct RemoteListTests {
 
     @Test("a serialized list round-trips")
     func text() throws {
-        var full = ListedBackend(name: "one", address: .host("app", port: 80))
+        var full = BackendListEntry(name: "one", address: .host("app", port: 80))
         (full.weight, full.maxConnections, full.zone, full.backup, full.addresses) = (0, 7, "eu", 2, .one)
-        var local = ListedBackend(name: "unix:/a", address: .unix(#"/run/a "b"\c"#))
+        var local = BackendListEntry(name: "unix:/a", address: .unix(#"/run/a "b"\c"#))
         local.backup = 0
-        let list = [full, local, ListedBackend(name: "[::1]:1", address: .ip("::1", port: 1))]
-        #expect(try ListedBackend.list(bytes: ListedBackend.text(of: list), file: "") == list)
+        let list = [full, local, BackendListEntry(name: "[::1]:1", address: .ip("::1", port: 1))]
+        #expect(try BackendListEntry.list(bytes: BackendListEntry.text(of: list), file: "") == list)
     }
 }

@@ -2,7 +2,7 @@ import Testing
 
 @testable import ApusConfiguration
 
-@Suite struct RetriesTests {
+@Suite struct RetrySettingsTests {
     @Test func whatIsLeftOutHasItsDefault() throws {
         #expect(try load(Sample.minimal).pools[0].retries == nil)
         let retries = try load(Sample.pool("retries: {}")).pools[0].retries
@@ -19,7 +19,7 @@ import Testing
             retries: {on: [503, reset, 429, 503], attempts: 2, per_try_timeout: 1s, hedge: true, non_idempotent: true, \
             wait: 0s, budget: 5%, limit: 9}
             """
-        let expected = Retries(
+        let expected = RetrySettings(
             onConnectFailure: false,
             onReset: true,
             statuses: [429, 503],
@@ -48,12 +48,12 @@ import Testing
     }
 
     @Test(arguments: faults)
-    func whatIsWrongIsTold(_ fault: Fault) {
+    func whatIsWrongIsTold(_ fault: ErrorCase) {
         #expect(failures(of: fault.yaml) == [fault.error])
     }
 
     static let faults = [
-        Fault(
+        ErrorCase(
             Sample.pool("retries: 3"),
             "8:14",
             """
@@ -61,33 +61,33 @@ import Testing
             non_idempotent, wait, budget, limit, got 3
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.pool("retries: {on: [5xx]}"),
             "8:20",
             "pools.api.retries.on[0]: must be connect_failure, reset or a status 400 to 599, got 5xx"
         ),
-        Fault(
+        ErrorCase(
             Sample.pool("retries: {on: 200}"),
             "8:19",
             "pools.api.retries.on: must be connect_failure, reset or a status 400 to 599, got 200"
         ),
-        Fault(
+        ErrorCase(
             Sample.pool("retries: {hedge: true}"),
             "8:22",
             "pools.api.retries.hedge: needs per_try_timeout, after which a second backend is tried"
         ),
-        Fault(Sample.pool("retries: {attempts: 6}"), "8:25", "pools.api.retries.attempts: must be 1 to 5, got 6"),
-        Fault(
+        ErrorCase(Sample.pool("retries: {attempts: 6}"), "8:25", "pools.api.retries.attempts: must be 1 to 5, got 6"),
+        ErrorCase(
             Sample.pool("retries: {budget: 20}"),
             "8:23",
             "pools.api.retries.budget: must be off or a percentage such as 20%, got 20; write 20%"
         ),
-        Fault(
+        ErrorCase(
             Sample.pool("retries: {budget: 101%}"),
             "8:23",
             #"pools.api.retries.budget: must be off or a percentage such as 20%, got "101%""#
         ),
-        Fault(
+        ErrorCase(
             Sample.routes("- {pool: api, retries: {budget: 20%}}"),
             "8:31",
             """
@@ -95,7 +95,7 @@ import Testing
             hedge, non_idempotent, wait
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.routes("- {respond: {}, retries: {}}"),
             "8:32",
             "listeners.web.routes[0].retries: has no effect with respond, which uses no backend; remove it"

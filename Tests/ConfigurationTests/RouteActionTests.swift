@@ -40,7 +40,7 @@ import Testing
         let yaml = Sample.routes("- {pools: [{pool: a, weight: 95}, {pool: b}], split_key: {cookie: user}}")
             .replacing("  api:\n", with: "  a: {backends: [10.0.0.1:1]}\n  b:\n")
         let route = try #require(try load(yaml).listeners.first?.routes.first)
-        let shares = [Route.Share(pool: 0, weight: 95), Route.Share(pool: 1, weight: 1)]
+        let shares = [Route.WeightedTarget(pool: 0, weight: 95), Route.WeightedTarget(pool: 1, weight: 1)]
         #expect(route.target == .split(shares, key: .cookie("user")))
     }
 
@@ -86,7 +86,7 @@ import Testing
 
     @Test(arguments: [
         (
-            "{json_pointer: /a~1b/~0/0, equals: x}", Route.Body.Place.json(pointer: ["a/b", "~", "0"]),
+            "{json_pointer: /a~1b/~0/0, equals: x}", Route.Body.Selector.json(pointer: ["a/b", "~", "0"]),
             Route.Body.Test.text("x")
         ),
         ("{json_pointer: \"\", equals: -1.5e3}", .json(pointer: []), .literal("-1.5e3")),
@@ -97,7 +97,7 @@ import Testing
         ("{form_field: a, equals: 5}", .form(name: "a"), .text("5")),
         ("{form_field: a, prefix: b}", .form(name: "a"), .prefix("b")), ("{regex: a.b}", .whole, .regex("a.b")),
     ])
-    func aConditionOnTheBodyIsRead(_ text: String, _ place: Route.Body.Place, _ test: Route.Body.Test) throws {
+    func aConditionOnTheBodyIsRead(_ text: String, _ place: Route.Body.Selector, _ test: Route.Body.Test) throws {
         let route = try route("- {match: {body: \(text)}, pool: api}")
         #expect(route.match.body == Route.Body(place: place, test: test, limit: 65_536))
     }

@@ -3,7 +3,7 @@ import Testing
 @testable import ApusConfiguration
 
 /// Files as editors, word processors and Windows save them.
-@Suite struct SavedFormTests {
+@Suite struct FileEncodingTests {
     private static let text = Sample.root("node: {name: lb-1} # é")
 
     private func load(bytes: [UInt8]) throws(ConfigurationErrors) -> Configuration {

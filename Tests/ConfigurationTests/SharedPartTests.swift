@@ -4,7 +4,7 @@ import Testing
 
 @testable import ApusConfiguration
 
-@Suite struct SharedPartTests {
+@Suite struct SharedFragmentTests {
     private static let own = "rollout: true\npools: {own: {backends: [\"10.0.0.1:80\"]}}\n"
 
     /// Bundles `site.yaml` as the rollout command does, and loads it as a host does.
@@ -20,7 +20,7 @@ import Testing
             places[file.path] = "/state/\(index).html"
             host.files["/state/\(index).html"] = String(decoding: file.bytes, as: UTF8.self)
         }
-        let part = SharedPart(name: "site.yaml", places: places, matches: bundle.matches, folder: "/etc/apus/shared")
+        let part = SharedFragment(name: "site.yaml", places: places, matches: bundle.matches, folder: "/etc/apus/shared")
         return try Configuration.load(
             bytes: Array(own.utf8),
             file: "apus.yaml",
@@ -113,7 +113,7 @@ import Testing
         let pools = "pools: {a.error_pages.b: {backends: [{file: list.html}]}}"
         var files = Self.site("pool: own, error_pages: {404: list.html}", more: pools)
         files["list.html"] = "unix:/run/apus/admin.sock"
-        let lines = Meaning.lines(of: try load(files).pools, at: "pools").joined()
+        let lines = ValueSnapshot.lines(of: try load(files).pools, at: "pools").joined()
         #expect(lines.contains("/etc/apus/shared/list.html") && !lines.contains("/state/"))
     }
 }

@@ -94,10 +94,10 @@ enum Sample {
     }
 }
 
-extension ConfigurationPart {
+extension ConfigurationFragment {
     /// Creates a fragment from YAML.
     init(_ origin: String, created: Int = 0, yaml: String) throws {
-        let tree = try #require(YAMLReader.tree(of: yaml, report: FaultReport(file: "")))
+        let tree = try #require(YAMLReader.tree(of: yaml, report: ValidationReport(file: "")))
         self.init(origin: origin, created: created, tree: tree)
     }
 }

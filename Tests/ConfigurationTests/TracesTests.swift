@@ -2,8 +2,8 @@ import Testing
 
 @testable import ApusConfiguration
 
-@Suite("The traces section") struct TracesTests {
-    private func traces(_ text: String) throws -> Traces {
+@Suite("The traces section") struct TracingSettingsTests {
+    private func traces(_ text: String) throws -> TracingSettings {
         try #require(try load(Sample.root("traces: {to: \"http://a:1\", \(text)}")).traces)
     }
 

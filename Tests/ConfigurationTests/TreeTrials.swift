@@ -4,14 +4,14 @@ import Testing
 @testable import ApusConfiguration
 
 /// Round-trips random values through YAML's different styles.
-@Suite struct TreeTrials {
+@Suite struct YAMLRoundTripFuzzTests {
     /// A value without locations or quoting.
     private indirect enum Value: Equatable {
         case text(String)
         case list([Value])
         case mapping([String], [Value])
 
-        init(_ tree: Tree.Value) throws {
+        init(_ tree: ConfigurationTree.Value) throws {
             switch tree {
             case .plain(let text), .quoted(let text): self = .text(text)
             case .list(let elements): self = .list(try elements.map { try Value($0.value) })
@@ -24,7 +24,7 @@ import Testing
 
     private struct Unread: Error {}
 
-    private static func value(_ maker: inout InputMaker, depth: Int = 0) -> Value {
+    private static func value(_ maker: inout FuzzInputGenerator, depth: Int = 0) -> Value {
         switch depth > 3 ? 0 : maker.below(depth == 0 ? 2 : 4) + (depth == 0 ? 2 : 0) {
         case 2: return .list((0..<maker.below(4)).map { _ in value(&maker, depth: depth + 1) })
         case 3:
@@ -41,7 +41,7 @@ import Testing
     }
 
     /// Encodes a scalar as a plain word or in single quotes if possible, otherwise as a JSON string.
-    private static func written(_ text: String, _ maker: inout InputMaker) -> String {
+    private static func written(_ text: String, _ maker: inout FuzzInputGenerator) -> String {
         if !text.isEmpty, text.utf8.allSatisfy({ (0x61...0x7A).contains($0) }), maker.chance(70) { return text }
         if maker.chance(40), text.unicodeScalars.allSatisfy({ $0 >= " " && ![0x85, 0x2028].contains($0.value) }) {
             return "'\(text.replacing("'", with: "''"))'"
@@ -61,7 +61,7 @@ import Testing
     }
 
     /// Encodes a value in flow style.
-    private static func inline(_ value: Value, _ maker: inout InputMaker) -> String {
+    private static func inline(_ value: Value, _ maker: inout FuzzInputGenerator) -> String {
         switch value {
         case .text(let text): return written(text, &maker)
         case .list(let elements):
@@ -73,7 +73,7 @@ import Testing
     }
 
     /// Encodes a value in block style, ending each line with a line feed.
-    private static func block(_ value: Value, indent: String, _ maker: inout InputMaker) -> String {
+    private static func block(_ value: Value, indent: String, _ maker: inout FuzzInputGenerator) -> String {
         func element(_ start: String, _ value: Value) -> String {
             let comment = maker.chance(20) ? " # \"it's: [\n" : "\n"
             let isInline = maker.chance(40)
@@ -96,7 +96,7 @@ import Testing
         try await tryInputs(600) { maker in
             let value = Self.value(&maker)
             let yaml = Self.block(value, indent: "", &maker)
-            let report = FaultReport(file: "apus.yaml")
+            let report = ValidationReport(file: "apus.yaml")
             let tree = try #require(YAMLReader.tree(of: yaml, report: report), "\(yaml)\n\(report.errors)")
             try #require(report.errors.isEmpty, "\(yaml)\n\(report.errors)")
             try #require(try Value(tree.value) == value, "\(yaml)")

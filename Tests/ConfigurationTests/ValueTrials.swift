@@ -6,7 +6,7 @@ import Testing
 @testable import ApusConfiguration
 
 /// Compares the scalar parsers with simple reference implementations.
-@Suite struct ValueTrials {
+@Suite struct ScalarParserFuzzTests {
     private static let numbers = [
         "0", "1", "05", "30", "250", "9999999", "9223372036854775807", "99999999999999999999", "-", "+", ".", " ", "٥",
     ]
@@ -85,10 +85,10 @@ import Testing
         try await tryInputs(1_500) { maker in
             let address = maker.mutated(maker.element(Self.addresses), changes: 1, pieces: Self.addressPieces)
             let prefix = maker.text(of: ["0", "-", "8", "1", "32", "33", "64", "128", "129", "x", " "], below: 3)
-            let report = FaultReport(file: "apus.yaml")
+            let report = ValidationReport(file: "apus.yaml")
             let text = "\(address)/\(prefix)"
             let place = SourceLocation(line: 1, column: 1)
-            let found = Field(value: .quoted(text), location: place, path: "a", report: report).addressRanges()
+            let found = ConfigurationValue(value: .quoted(text), location: place, path: "a", report: report).addressRanges()
             var expected: [AddressRange] = []
             if let bytes = Self.bytes(address), prefix == "0" || prefix.wholeMatch(of: #/[1-9][0-9]*/#) != nil,
                 let bits = Int(prefix), bits <= bytes.count * 8,
@@ -106,7 +106,7 @@ import Testing
             "10.0.0.1:80", "[::1]:8080", "a.example:443", "unix:/run/a.sock", "[fe80::1%eth0]:1", "0.0.0.0:0",
         ]
         let pieces = [":", "[", "]", "/", ".", "%", "unix:", "http://", " ", ",", "*", "65536", "0", "-", "é", "\n"]
-        let uses = [Endpoint.Use.listening, .connecting, .gossip, .advertising, .joining]
+        let uses = [Endpoint.Purpose.listening, .connecting, .gossip, .advertising, .joining]
         var taken = 0
         try await tryInputs(3_000) { maker in
             let text = maker.mutated(maker.element(samples), changes: 2, pieces: pieces)
@@ -124,7 +124,7 @@ import Testing
     }
 
     @Test func aTemplateHasWhatWasPutIntoIt() async throws {
-        let values: [(String, Template.Value)] = [
+        let values: [(String, Template.Variable)] = [
             ("client_ip", .clientAddress), ("path", .path), ("header:X-A", .header("x-a")),
             ("cookie:Id", .cookie("Id")), ("7", .group(7)),
             ("query:a b", .parameter("a b")),
@@ -154,7 +154,7 @@ import Testing
         let pieces = ["^", "$", "a", "b", ".", ".*", "|", "(a|b)", "[a$|]", #"\$"#, #"\.*"#, "a*", "b?"]
         try await tryInputs(200) { maker in
             let expression = maker.text(of: pieces, below: 5)
-            guard let whole = Patterns.wholeForm(of: expression), let searched = try? Regex(expression) else { return }
+            guard let whole = PatternConversion.wholeForm(of: expression), let searched = try? Regex(expression) else { return }
             let matched = try Regex(whole)
             for _ in 0..<5 {
                 let text = maker.text(of: ["a", "b", "$", ".", "|", "c"], below: 5)

@@ -3,7 +3,7 @@ import Testing
 @testable import ApusConfiguration
 
 /// Every unambiguous spelling of a value is accepted.
-@Suite struct WrittenFormTests {
+@Suite struct ValueSyntaxTests {
     @Test(arguments: [
         ("90s", 90_000), (#""90s""#, 90_000), ("1m30s", 90_000), ("1m 30s", 90_000), ("90 s", 90_000),
         ("90sec", 90_000),

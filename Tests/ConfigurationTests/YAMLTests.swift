@@ -4,7 +4,7 @@ import Testing
 
 @Suite struct YAMLTests {
     @Test(arguments: syntax)
-    func whatIsNoYAMLIsToldWithARemedy(_ fault: Fault) {
+    func whatIsNoYAMLIsToldWithARemedy(_ fault: ErrorCase) {
         #expect(failures(of: fault.yaml) == [fault.error])
     }
 
@@ -94,9 +94,9 @@ import Testing
     }
 
     static let syntax = [
-        Fault("", "1:1", "is empty; it needs at least listeners and pools"),
-        Fault("# nothing\n", "1:1", "is empty; it needs at least listeners and pools"),
-        Fault(
+        ErrorCase("", "1:1", "is empty; it needs at least listeners and pools"),
+        ErrorCase("# nothing\n", "1:1", "is empty; it needs at least listeners and pools"),
+        ErrorCase(
             "listeners:\n\tweb: 1\n",
             "2:1",
             """
@@ -104,7 +104,7 @@ import Testing
             indent with spaces, not with tabs
             """
         ),
-        Fault(
+        ErrorCase(
             "host: *.example.com\n",
             "1:8",
             """
@@ -112,12 +112,12 @@ import Testing
             put text that begins with * or & in quotes, such as "*.example.com"
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.root("node: *example"),
             "8:7",
             "node: no earlier anchor is named &example; put text that begins with * in quotes"
         ),
-        Fault(
+        ErrorCase(
             "name: @home\n",
             "1:7",
             """
@@ -125,7 +125,7 @@ import Testing
             put text that begins with "@" in quotes
             """
         ),
-        Fault(
+        ErrorCase(
             "```yaml\n" + Sample.minimal + "```\n",
             "1:1",
             """
@@ -133,7 +133,7 @@ import Testing
             remove the lines with ```, which are Markdown, not YAML
             """
         ),
-        Fault(
+        ErrorCase(
             "address: [::]:8080\n",
             "1:11",
             """
@@ -141,12 +141,12 @@ import Testing
             put an address that begins with [ in quotes, such as "[::]:8080"
             """
         ),
-        Fault(
+        ErrorCase(
             "node: [",
             "1:8",
             "not valid YAML: while parsing a flow node, did not find expected node content"
         ),
-        Fault(
+        ErrorCase(
             "node:\n  name: a\n threads: 1\n",
             "3:2",
             """
@@ -154,7 +154,7 @@ import Testing
             check the indentation: keys of one mapping begin in the same column
             """
         ),
-        Fault(
+        ErrorCase(
             "node: name: a\n",
             "1:11",
             """
@@ -162,7 +162,7 @@ import Testing
             put text that contains ": " in quotes, and begin keys of one mapping in the same column
             """
         ),
-        Fault(
+        ErrorCase(
             "node:\n  name: a\n  threads\nlog: {}\n",
             "4:1",
             """
@@ -170,17 +170,17 @@ import Testing
             write KEY: VALUE
             """
         ),
-        Fault(
+        ErrorCase(
             "a: \"b\nc: d\ne: [\"f\"]\n",
             "1:4",
             "not valid YAML: the string that begins here has no closing \" on its line"
         ),
-        Fault(
+        ErrorCase(
             "a: b\nc: {d: 'e}\nf: g\n",
             "2:8",
             "not valid YAML: the string that begins here has no closing ' on its line"
         ),
-        Fault(
+        ErrorCase(
             "a: [\"b, \"c\"]\n",
             "1:5",
             """
@@ -188,7 +188,7 @@ import Testing
             and write a " in it as \\"
             """
         ),
-        Fault(
+        ErrorCase(
             "a: 'it's'\n",
             "1:4",
             """
@@ -196,11 +196,11 @@ import Testing
             and write a ' in it as ''
             """
         ),
-        Fault("a:\n  b:\"c\"\n  d: e\n", "2:5", "not valid YAML: put a space after the colon of \"b:\""),
-        Fault("a:\n  b: c\n  d:e\nf: g\n", "3:5", "not valid YAML: put a space after the colon of \"d:\""),
-        Fault("a: {b:\"[::]:80\", c: d}\n", "1:7", "not valid YAML: put a space after the colon of \"b:\""),
-        Fault("a:\n  - b:c.d:80\n    e: f\n", "2:7", "not valid YAML: put a space after the colon of \"b:\""),
-        Fault(
+        ErrorCase("a:\n  b:\"c\"\n  d: e\n", "2:5", "not valid YAML: put a space after the colon of \"b:\""),
+        ErrorCase("a:\n  b: c\n  d:e\nf: g\n", "3:5", "not valid YAML: put a space after the colon of \"d:\""),
+        ErrorCase("a: {b:\"[::]:80\", c: d}\n", "1:7", "not valid YAML: put a space after the colon of \"b:\""),
+        ErrorCase("a:\n  - b:c.d:80\n    e: f\n", "2:7", "not valid YAML: put a space after the colon of \"b:\""),
+        ErrorCase(
             "a:\n  - localhost:80\n    e: f\n",
             "3:6",
             """
@@ -208,7 +208,7 @@ import Testing
             put text that contains ": " in quotes, and begin keys of one mapping in the same column
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.root("drain:\n  notice:5s"),
             "9:3",
             """
@@ -216,19 +216,19 @@ import Testing
             put a space after the colon of "notice:"
             """
         ),
-        Fault(
+        ErrorCase(
             Sample.root("node: {name:a}"),
             "8:8",
             "node.name:a: unknown key; put a space after the colon of \"name:\""
         ),
-        Fault(
+        ErrorCase(
             "a: 1\n---\nb: 1\n",
             "2:1",
             "must be a single YAML document; remove the \"---\" line and what does not belong to this node"
         ),
-        Fault("a\n\u{0}b: 1\n", "2:1", "contains the control character U+0000; remove it"),
-        Fault("a: \u{1B}[0m\n", "1:4", "contains the control character U+001B; remove it"),
-        Fault(
+        ErrorCase("a\n\u{0}b: 1\n", "2:1", "contains the control character U+0000; remove it"),
+        ErrorCase("a: \u{1B}[0m\n", "1:4", "contains the control character U+001B; remove it"),
+        ErrorCase(
             "5\n",
             "1:1",
             "must be a mapping with the keys node, cluster, listeners, pools, health, admin, metrics, drain, log, resolver, "

@@ -5,8 +5,8 @@ import Testing
 @testable import Control
 
 @Suite("Adding and removing backends")
-struct AdditionCommandTests {
-    private static let addition = AdditionReport(
+struct BackendListCommandTests {
+    private static let addition = BackendListOverrideReport(
         pool: "web",
         address: "10.0.1.10:8000",
         change: .added,
@@ -17,10 +17,10 @@ struct AdditionCommandTests {
 
     /// Sends commands to a server with a fixed outcome, and returns what it received and what the client got.
     private func send(
-        _ outcome: AdditionOutcome,
-        _ commands: [AdditionCommand]
-    ) async throws -> (given: [AdditionCommand], answers: [Result<CommandedAddition, AdminClientError>]) {
-        let given = Mutex<[AdditionCommand]>([])
+        _ outcome: BackendListOutcome,
+        _ commands: [BackendListCommand]
+    ) async throws -> (given: [BackendListCommand], answers: [Result<BackendListResponse, AdminClientError>]) {
+        let given = Mutex<[BackendListCommand]>([])
         var sources = Fixtures.sources()
         sources.list = { command in
             given.withLock { $0.append(command) }
@@ -40,7 +40,7 @@ struct AdditionCommandTests {
 
     @Test("a command reaches the handler intact, and the response has the resulting override")
     func done() async throws {
-        let answer = CommandedAddition(
+        let answer = BackendListResponse(
             pool: "web",
             address: "10.0.1.10:8000",
             addition: Self.addition,
@@ -48,10 +48,10 @@ struct AdditionCommandTests {
             earlierReleases: ["lb-2"]
         )
         let commands = [
-            AdditionCommand(pool: "web", backend: "10.0.1.10:8000", change: .add(weight: nil)),
-            AdditionCommand(pool: "a b", backend: "[::1]:80", change: .add(weight: 0), expires: .seconds(60)),
-            AdditionCommand(pool: "web", backend: "unix:/run/a b%.sock", change: .remove),
-            AdditionCommand(pool: "web", backend: "[::1]:80", change: .remove, expires: .seconds(3_600)),
+            BackendListCommand(pool: "web", backend: "10.0.1.10:8000", change: .add(weight: nil)),
+            BackendListCommand(pool: "a b", backend: "[::1]:80", change: .add(weight: 0), expires: .seconds(60)),
+            BackendListCommand(pool: "web", backend: "unix:/run/a b%.sock", change: .remove),
+            BackendListCommand(pool: "web", backend: "[::1]:80", change: .remove, expires: .seconds(3_600)),
         ]
         let (given, answers) = try await send(.done(answer), commands)
         #expect(given == commands)
@@ -63,10 +63,10 @@ struct AdditionCommandTests {
         arguments: [
             (.bad("no address"), 400), (.missing("no pool"), 404), (.conflict("configured"), 409),
             (.unavailable("ending"), 503),
-        ] as [(AdditionOutcome, Int)]
+        ] as [(BackendListOutcome, Int)]
     )
-    func refused(outcome: AdditionOutcome, status: Int) async throws {
-        let command = AdditionCommand(pool: "web", backend: "a:1", change: .remove)
+    func refused(outcome: BackendListOutcome, status: Int) async throws {
+        let command = BackendListCommand(pool: "web", backend: "a:1", change: .remove)
         let answer = try await send(outcome, [command]).answers[0]
         guard case .failure(.refused(let given, let message)) = answer else {
             Issue.record("\(answer)")
@@ -96,7 +96,7 @@ struct AdditionCommandTests {
                 + #""expires_seconds":null,"origin":"lb-1","pool":"web","weight":null}]}"# + "\n"
         )
         #expect(
-            ReportText.additions(additions) == [
+            ReportFormatter.additions(additions) == [
                 "POOL  ADDRESS         CHANGE   WEIGHT  ENDS IN  CREATED ON",
                 "web   10.0.1.10:8000  added         2  1m 30s   lb-1",
                 "web   10.0.1.10:8000  removed       -  -        lb-1",
@@ -119,15 +119,15 @@ struct AdditionCommandTests {
         ]
     )
     func bad(body: String, message: String) {
-        #expect(throws: CommandBody.Problem(message: message)) {
-            try AdditionBody.addition(Array(body.utf8), to: "web")
+        #expect(throws: CommandBody.ParseError(message: message)) {
+            try BackendListCommandBody.addition(Array(body.utf8), to: "web")
         }
     }
 
     @Test("a pool name round-trips through the backend list path", arguments: ["web", "a b", "ä%"])
     func path(name: String) throws {
-        #expect(ListPath.matches(ListPath.text(name)))
-        #expect(try ListPath.pool(in: ListPath.text(name)) == name)
+        #expect(BackendListPath.matches(BackendListPath.text(name)))
+        #expect(try BackendListPath.pool(in: BackendListPath.text(name)) == name)
     }
 
     @Test(
@@ -135,6 +135,6 @@ struct AdditionCommandTests {
         arguments: ["/v1/pools/backends", "/v1/pools//backends", "/v1/pools/a/backends/", "/v1/pools/a/b/backends"]
     )
     func otherPath(path: String) {
-        #expect(!ListPath.matches(path))
+        #expect(!BackendListPath.matches(path))
     }
 }

@@ -53,7 +53,7 @@ struct AdminClientTests {
         let server = try await ServerBootstrap(group: MultiThreadedEventLoopGroup.singleton)
             .childChannelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {
-                    try channel.pipeline.syncOperations.addHandler(FixedAnswer(bytes))
+                    try channel.pipeline.syncOperations.addHandler(FixedResponseHandler(bytes))
                 }
             }
             .bind(host: "127.0.0.1", port: 0)
@@ -75,7 +75,7 @@ struct AdminClientTests {
 }
 
 /// Responds to the first read with fixed bytes, then closes.
-private final class FixedAnswer: ChannelInboundHandler {
+private final class FixedResponseHandler: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer
 

@@ -4,7 +4,7 @@ import Testing
 @testable import Control
 
 @Suite("Admin API access control", .timeLimit(.minutes(3)))
-struct AdmissionTests {
+struct AdminAccessPolicyTests {
     /// A request without connection-level headers.
     struct Request: Sendable {
         var method = "GET"
@@ -25,7 +25,7 @@ struct AdmissionTests {
     }
 
     private static let token = "0123456789abcdef"
-    private static let report = PathsReport(members: [], passing: 0, faults: [])
+    private static let report = ConnectivityReport(members: [], passing: 0, faults: [])
 
     /// Sends a request with the given header lines, including `Host`, and expects a status.
     private func expect(
@@ -180,7 +180,7 @@ struct AdmissionTests {
             use()
             #expect(tokens.admit(["Bearer new"]) && !tokens.admit(["Bearer old"]))
             try ServerHarness.write("", to: path)
-            #expect(throws: TokenFile.Fault.self) { _ = try tokens.readAnew() }
+            #expect(throws: TokenFile.LoadError.self) { _ = try tokens.readAnew() }
             #expect(tokens.admit(["Bearer new"]))
         }
     }

@@ -60,7 +60,7 @@ struct CertificateCommandTests {
     @Test("the table shows which member is ordering and why an order failed")
     func text() {
         #expect(
-            ReportText.certificates(Self.certificates) == [
+            ReportFormatter.certificates(Self.certificates) == [
                 "NAME         EXPIRES IN  NEXT ORDER IN  ISSUER  CHALLENGE  STATE",
                 "*.a.example  1d 0h       now            CN=E7   dns-01     lb-2 is ordering it",
                 "b.example    -           1m 0s          -       -          failed once: no address",

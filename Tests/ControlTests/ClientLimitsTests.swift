@@ -36,8 +36,8 @@ struct ClientLimitsTests {
     /// Creates an embedded channel whose clock the test controls.
     private func connect(_ first: any ChannelHandler...) throws -> EmbeddedChannel {
         let channel = EmbeddedChannel(handlers: first)
-        let limits = ConnectionHandler.Limits(idle: .seconds(20), exchange: .seconds(5), bodySize: 10)
-        try ConnectionHandler(limits: limits) { _, eventLoop in
+        let limits = ControlConnectionHandler.Limits(idle: .seconds(20), exchange: .seconds(5), bodySize: 10)
+        try ControlConnectionHandler(limits: limits) { _, eventLoop in
             eventLoop.makeSucceededFuture(.text("yes", type: "text/plain"))
         }.serve(channel)
         try channel.connect(to: .init(ipAddress: "127.0.0.1", port: 1)).wait()
@@ -58,7 +58,7 @@ struct ClientLimitsTests {
 
     @Test("further requests do not extend the write timeout")
     func asksOn() throws {
-        let channel = try self.connect(AnswersUntaken())
+        let channel = try self.connect(StalledWriteHandler())
         let request = ByteBuffer(string: "GET /livez HTTP/1.1\r\nHost: a\r\n\r\n")
         try channel.writeInbound(request)
         for _ in 0..<2 {
@@ -191,7 +191,7 @@ struct ClientLimitsTests {
 
     @Test("unused connections are evicted first, then those idle longest")
     func order() {
-        var silent = SilentConnections<String>()
+        var silent = IdleEvictionQueue<String>()
         for id in ["a", "b", "c", "d", "e"] { silent.insert(id, hasAsked: false) }
         for id in ["b", "a", "e"] {
             silent.remove(id)
@@ -210,7 +210,7 @@ struct ClientLimitsTests {
 }
 
 /// Simulates a client that never reads, so writes never complete.
-private final class AnswersUntaken: ChannelOutboundHandler {
+private final class StalledWriteHandler: ChannelOutboundHandler {
     typealias OutboundIn = ByteBuffer
 
     private var promises: [EventLoopPromise<Void>] = []

@@ -65,7 +65,7 @@ struct CommandBodyTests {
         ]
     )
     func invalid(body: String, message: String) {
-        #expect(throws: CommandBody.Problem(message: message)) {
+        #expect(throws: CommandBody.ParseError(message: message)) {
             try CommandBody.command(Array(body.utf8), about: Self.path)
         }
     }
@@ -73,18 +73,18 @@ struct CommandBodyTests {
     @Test("a deeply nested body is rejected")
     func deep() {
         let body = #"{"weight":"# + String(repeating: #"{"a":"#, count: 10_000)
-        #expect(throws: CommandBody.Problem.self) { try CommandBody.command(Array(body.utf8), about: Self.path) }
+        #expect(throws: CommandBody.ParseError.self) { try CommandBody.command(Array(body.utf8), about: Self.path) }
         let closed = String(repeating: "[", count: 30_000) + String(repeating: "]", count: 30_000)
-        #expect(throws: CommandBody.Problem.self) { try CommandBody.command(Array(closed.utf8), about: Self.path) }
+        #expect(throws: CommandBody.ParseError.self) { try CommandBody.command(Array(closed.utf8), about: Self.path) }
     }
 
     @Test("the node drain body is parsed")
     func node() throws {
         #expect(try CommandBody.drain(Array(#"{"drain": true}"#.utf8)))
         #expect(try !CommandBody.drain(Array(#"{"drain": false}"#.utf8)))
-        let expected = CommandBody.Problem(message: #"must be an object such as {"drain": true}"#)
+        let expected = CommandBody.ParseError(message: #"must be an object such as {"drain": true}"#)
         #expect(throws: expected) { try CommandBody.drain(Array("{}".utf8)) }
-        #expect(throws: CommandBody.Problem.self) { try CommandBody.drain(Array(#"{"weight": 1}"#.utf8)) }
+        #expect(throws: CommandBody.ParseError.self) { try CommandBody.drain(Array(#"{"weight": 1}"#.utf8)) }
     }
 
     @Test(
@@ -135,7 +135,7 @@ struct CommandBodyTests {
 
     @Test("invalid percent-encoding is rejected", arguments: ["%", "%4", "%zz", "a%2", "%ff", "%C3", "%+1"])
     func badEncoding(name: String) {
-        #expect(throws: CommandBody.Problem.self) { try BackendPath("/v1/pools/api/backends/\(name)") }
-        #expect(throws: CommandBody.Problem.self) { try BackendPath("/v1/pools/\(name)/backends/a") }
+        #expect(throws: CommandBody.ParseError.self) { try BackendPath("/v1/pools/api/backends/\(name)") }
+        #expect(throws: CommandBody.ParseError.self) { try BackendPath("/v1/pools/\(name)/backends/a") }
     }
 }

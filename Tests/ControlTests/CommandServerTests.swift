@@ -16,7 +16,7 @@ private final class Commands: Sendable {
     /// The names of the queried pools, with nil for a query of all pools.
     var askedPools: [String?] { names.withLock { $0 } }
 
-    func sources(_ outcome: CommandOutcome = .done) -> ControlSources {
+    func sources(_ outcome: CommandOutcome = .done) -> AdminHandlers {
         var sources = Fixtures.sources(
             override: { command in
                 self.backends.withLock { $0.append(command) }
@@ -96,7 +96,7 @@ struct CommandServerTests {
 
     @Test("the connectivity check returns its report, or an error on a standalone node")
     func check() async throws {
-        let report = PathsReport(
+        let report = ConnectivityReport(
             members: [.init(name: "lb-1", address: "10.0.0.5:7946", answer: .older)],
             passing: 2,
             faults: [.init(from: "lb-1", to: "lb-2", udp: nil, tcp: false)]
@@ -128,7 +128,7 @@ struct CommandServerTests {
     func notKept() async throws {
         let command = BackendCommand(pool: "api", backend: "one", change: .drain(true))
         let kept = try await with(Commands().sources()) { try $0.send(command) }
-        #expect(kept == CommandedBackend(pool: "api", backend: Fixtures.pools[0].backends[0]))
+        #expect(kept == BackendCommandResponse(pool: "api", backend: Fixtures.pools[0].backends[0]))
         let unkept = try await with(Commands().sources(.notKept("the disk is full"))) { try $0.send(command) }
         #expect(unkept.notKept == "the disk is full" && unkept.backend == kept.backend)
         let sources = Commands().sources(.notKept("the disk is full"))
@@ -268,7 +268,7 @@ struct CommandServerTests {
 
     /// Runs a client over a Unix socket, which accepts all commands.
     private func with<Result: Sendable>(
-        _ sources: ControlSources,
+        _ sources: AdminHandlers,
         _ body: @escaping @Sendable (AdminClient) throws -> Result
     ) async throws -> Result {
         try await ServerHarness.withSocketPath { path in

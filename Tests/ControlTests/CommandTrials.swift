@@ -6,7 +6,7 @@ import Testing
 @testable import Control
 
 @Suite("Admin API fuzz tests")
-struct CommandTrials {
+struct CommandFuzzTests {
     private static let names = [
         "api", "one", "10.0.1.10:8000", "unix:/run/a.sock", "[::1]:80", "a b", "ä", "%2F", "/", "%", "\n", "?", "#",
         "backends",
@@ -27,9 +27,9 @@ struct CommandTrials {
             )
             do throws(CommandBody.Problem) {
                 guard let read = try BackendPath(changed) else { return }
-                guard try BackendPath(read.text) == read else { throw CommandBody.Problem(message: changed) }
+                guard try BackendPath(read.text) == read else { throw CommandBody.ParseError(message: changed) }
             } catch {
-                try #require(error == PathName.problem)
+                try #require(error == AdminPathSegment.problem)
             }
         }
     }
@@ -58,7 +58,7 @@ struct CommandTrials {
                 var isGood = try CommandBody.command(Array(CommandBody.bytes(command).utf8), about: path) == command
                 if case .weight(let weight?) = command.change { isGood = isGood && (0...256).contains(weight) }
                 if command.change.isReset { isGood = isGood && command.expires == nil && !command.isKept }
-                guard isGood else { throw CommandBody.Problem(message: "") }
+                guard isGood else { throw CommandBody.ParseError(message: "") }
             } catch {
                 try #require(!error.message.isEmpty && error.message.count < 300, "\(body)")
             }
@@ -68,7 +68,7 @@ struct CommandTrials {
 
     @Test("every request gets a response, and only valid ones run a command")
     func requests() async throws {
-        let given = Given()
+        let given = ReceivedCommands()
         let sources = Fixtures.sources(
             override: { command in
                 given.commands.withLock { $0.append(command) }
@@ -110,7 +110,7 @@ struct CommandTrials {
         }
     }
 
-    private final class Given: Sendable {
+    private final class ReceivedCommands: Sendable {
         let commands = Mutex<[BackendCommand]>([])
     }
 
@@ -123,9 +123,9 @@ struct CommandTrials {
         try await tryInputs(2_000) { maker in
             let bytes = Array(answer.utf8)
             let cut = Array(bytes[..<maker.below(bytes.count)])
-            try #require(throws: AdminAnswer.Failure.truncated) { try AdminAnswer(cut) }
+            try #require(throws: AdminResponse.Failure.truncated) { try AdminResponse(cut) }
             let changed = maker.mutated(bytes, changes: 3, pieces: pieces)
-            guard let read = try? AdminAnswer(changed) else { return }
+            guard let read = try? AdminResponse(changed) else { return }
             try #require((100...999).contains(read.status) && read.body.count < changed.count)
         }
     }

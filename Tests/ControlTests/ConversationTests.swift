@@ -7,7 +7,7 @@ import Testing
 @testable import Control
 
 @Suite("HTTP conformance of the control server", .timeLimit(.minutes(3)))
-struct ConversationTests {
+struct ControlHTTPConformanceTests {
     /// Records the commands that the node receives.
     private final class Commands: Sendable {
         private let given = Mutex<[BackendCommand]>([])

@@ -78,10 +78,10 @@ enum Fixtures {
         override: @escaping @Sendable (BackendCommand) async -> CommandOutcome = { _ in .done },
         nodeDrain: @escaping @Sendable (Bool) async -> CommandOutcome = { _ in .done },
         forgetMember: @escaping @Sendable (String) async -> CommandOutcome = { _ in .done },
-        checkMembers: @escaping @Sendable () async -> PathsReport? = { nil },
+        checkMembers: @escaping @Sendable () async -> ConnectivityReport? = { nil },
         reload: @escaping @Sendable () async -> ReloadOutcome = { .applied }
-    ) -> ControlSources {
-        ControlSources(
+    ) -> AdminHandlers {
+        AdminHandlers(
             status: { status },
             pools: { pools },
             backends: { pool, name in

@@ -5,22 +5,22 @@ import Testing
 @testable import Control
 
 @Suite("Dashboard routes", .timeLimit(.minutes(3)))
-struct OverviewTests {
+struct ClusterOverviewTests {
     private static let report: NodeReport = {
         var (backend, pool, report) = (BackendReport(), PoolReport(), NodeReport())
         (backend.name, backend.state) = ("one", .down)
         backend.down = .init(reason: "connection refused", seconds: 5)
-        backend.traffic = Tally(requests: 90, failures: 6, inFlight: 2, durations: [0, 90])
+        backend.traffic = TrafficStats(requests: 90, failures: 6, inFlight: 2, durations: [0, 90])
         (pool.name, pool.traffic, pool.backends) = ("api", backend.traffic, [backend])
         (report.traffic, report.pools) = (backend.traffic, [pool])
         return report
     }()
 
-    private static var sources: ControlSources {
+    private static var sources: AdminHandlers {
         var sources = Fixtures.sources()
         sources.overview = { question in
             guard question.member != "nobody" else { return nil }
-            var overview = Overview()
+            var overview = ClusterOverview()
             (overview.node, overview.members, overview.silent) = ("lb-1", Fixtures.members, ["lb-2-1"])
             overview.report = Self.report
             overview.report.pools[0].areBackendsLeftOut = question.pools?.contains("api") == false
@@ -93,7 +93,7 @@ struct OverviewTests {
         #expect(overview.report.pools.first?.backends.first?.state == .down)
         #expect(
             overview.report.traffic
-                == Tally(
+                == TrafficStats(
                     requestsPerSecond: 1.5,
                     failuresPerSecond: 0.1,
                     inFlight: 2,
@@ -146,12 +146,12 @@ struct OverviewTests {
 }
 
 @Suite("Dashboard proxy", .timeLimit(.minutes(3)))
-struct PageRelayTests {
+struct DashboardProxyTests {
     @Test("the link grants access, and dashboard requests are forwarded")
     func relay() async throws {
         try await ServerHarness.withSocketPath { path in
             try await ServerHarness.with(ServerHarness.admin(.unix(path))) { endpoint in
-                let relay = PageRelay(
+                let relay = DashboardProxy(
                     to: AdminClient(endpoint: endpoint),
                     port: 0,
                     group: ServerHarness.group,

@@ -4,29 +4,29 @@ import Testing
 @testable import Control
 
 @Suite("Dashboard session")
-struct PageVisitorTests {
+struct DashboardSessionTests {
     private let cookie = ("Cookie", "other=1; apus=secret")
 
     private func decide(
-        _ visitor: inout PageVisitor,
+        _ visitor: inout DashboardSession,
         _ uri: String,
         method: HTTPMethod = .GET,
         host: String = "127.0.0.1:9900",
         _ fields: (String, String)...
-    ) -> PageVisitor.Verdict {
+    ) -> DashboardSession.Verdict {
         let headers = HTTPHeaders([("Host", host)] + fields)
         return visitor.decide(
             ControlRequest(HTTPRequestHead(version: .http1_1, method: method, uri: uri, headers: headers))
         )
     }
 
-    private func isRefused(_ decision: PageVisitor.Verdict) -> Bool {
+    private func isRefused(_ decision: DashboardSession.Verdict) -> Bool {
         if case .refuse = decision { true } else { false }
     }
 
     @Test("the link works once, and the cookie for the whole session")
     func link() {
-        var visitor = PageVisitor(folder: "folder", key: "key", secret: "secret")
+        var visitor = DashboardSession(folder: "folder", key: "key", secret: "secret")
         #expect(isRefused(decide(&visitor, "/folder/?key=no")))
         #expect(isRefused(decide(&visitor, "/folder/")))
         #expect(decide(&visitor, "/folder/?key=key") == .welcome)
@@ -47,13 +47,13 @@ struct PageVisitorTests {
         ]
     )
     func place(uri: String, host: String) {
-        var visitor = PageVisitor(folder: "folder", key: "key", secret: "secret")
+        var visitor = DashboardSession(folder: "folder", key: "key", secret: "secret")
         #expect(isRefused(decide(&visitor, uri, host: host, cookie)))
     }
 
     @Test("cross-origin reads and commands are rejected")
     func site() {
-        var visitor = PageVisitor(folder: "folder", key: "key", secret: "secret")
+        var visitor = DashboardSession(folder: "folder", key: "key", secret: "secret")
         let path = "/folder/v1/pools/web/backends/one"
         #expect(isRefused(decide(&visitor, "/folder/v1/cluster", cookie, ("Sec-Fetch-Site", "cross-site"))))
         #expect(isRefused(decide(&visitor, "/folder/v1/cluster", cookie, ("Sec-Fetch-Site", "same-site"))))
@@ -73,7 +73,7 @@ struct PageVisitorTests {
 
     @Test("each session has different secrets")
     func random() {
-        let (one, other) = (PageVisitor.random(), PageVisitor.random())
+        let (one, other) = (DashboardSession.random(), DashboardSession.random())
         #expect(one.link != other.link && one.visitor.cookie != other.visitor.cookie)
         #expect(one.link.wholeMatch(of: /\/[0-9a-f]{32}\/\?key=[0-9a-f]{32}/) != nil)
     }

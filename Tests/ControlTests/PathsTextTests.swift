@@ -3,24 +3,24 @@ import Testing
 @testable import Control
 
 @Suite("Connectivity report formatting")
-struct PathsTextTests {
+struct ConnectivityFormattingTests {
     private func report(
         _ names: [String],
-        faults: [PathsReport.Fault],
-        _ change: (inout [PathsReport.Member]) -> Void = { _ in }
-    ) -> PathsReport {
-        var members = names.enumerated().map { PathsReport.Member(name: $1, address: "10.0.0.\($0 + 1):7946") }
+        faults: [ConnectivityReport.FailedPath],
+        _ change: (inout [ConnectivityReport.Member]) -> Void = { _ in }
+    ) -> ConnectivityReport {
+        var members = names.enumerated().map { ConnectivityReport.Member(name: $1, address: "10.0.0.\($0 + 1):7946") }
         change(&members)
         let ways = names.count * (names.count - 1)
-        return PathsReport(members: members, passing: ways - faults.count, faults: faults)
+        return ConnectivityReport(members: members, passing: ways - faults.count, faults: faults)
     }
 
     @Test("a healthy cluster prints one line")
     func good() {
         let good = report(["a", "b", "c"], faults: [])
         #expect(good.isGood)
-        #expect(ReportText.paths(good) == ["UDP and TCP pass both ways between all 3 members"])
-        #expect(ReportText.paths(report(["a"], faults: [])) == ["no other member is known: there is nothing to check"])
+        #expect(ReportFormatter.paths(good) == ["UDP and TCP pass both ways between all 3 members"])
+        #expect(ReportFormatter.paths(report(["a"], faults: [])) == ["no other member is known: there is nothing to check"])
     }
 
     @Test("a failed path gets a table row and a hint")
@@ -28,7 +28,7 @@ struct PathsTextTests {
         let bad = report(["a", "b", "c"], faults: [.init(from: "a", to: "b", udp: false, tcp: true)])
         #expect(!bad.isGood)
         #expect(
-            ReportText.paths(bad) == [
+            ReportFormatter.paths(bad) == [
                 "FROM  TO  UDP      TCP",
                 "a     b   blocked  passes",
                 "",
@@ -39,27 +39,27 @@ struct PathsTextTests {
 
     @Test("a member with all inbound or all outbound paths blocked gets one hint")
     func member() {
-        let into = ["a", "b", "d"].map { PathsReport.Fault(from: $0, to: "c", udp: true, tcp: false) }
-        let lines = ReportText.paths(report(["a", "b", "c", "d"], faults: into))
+        let into = ["a", "b", "d"].map { ConnectivityReport.FailedPath(from: $0, to: "c", udp: true, tcp: false) }
+        let lines = ReportFormatter.paths(report(["a", "b", "c", "d"], faults: into))
         #expect(lines.count == 6)
         #expect(lines.last?.hasPrefix("no member reaches c over TCP: is its port open for TCP at 10.0.0.3:7946") == true)
-        let out = ["a", "b", "d"].map { PathsReport.Fault(from: "c", to: $0, udp: false, tcp: true) }
-        let others = ReportText.paths(report(["a", "b", "c", "d"], faults: out))
+        let out = ["a", "b", "d"].map { ConnectivityReport.FailedPath(from: "c", to: $0, udp: false, tcp: true) }
+        let others = ReportFormatter.paths(report(["a", "b", "c", "d"], faults: out))
         #expect(others.last?.hasPrefix("c reaches no member over UDP: ") == true && others.count == 6)
     }
 
     @Test("blocked inbound UDP also explains the member's outbound failures")
     func closed() {
-        let into = ["a", "b"].map { PathsReport.Fault(from: $0, to: "c", udp: false, tcp: true) }
-        let out = ["a", "b"].map { PathsReport.Fault(from: "c", to: $0, udp: false, tcp: true) }
-        let lines = ReportText.paths(report(["a", "b", "c"], faults: into + out))
+        let into = ["a", "b"].map { ConnectivityReport.FailedPath(from: $0, to: "c", udp: false, tcp: true) }
+        let out = ["a", "b"].map { ConnectivityReport.FailedPath(from: "c", to: $0, udp: false, tcp: true) }
+        let lines = ReportFormatter.paths(report(["a", "b", "c"], faults: into + out))
         #expect(lines.count == 7 && lines.last?.hasPrefix("no member reaches c over UDP: ") == true)
     }
 
     @Test("an unreachable dead member gets the hint to forget it")
     func lost() {
-        let faults = ["a", "b"].map { PathsReport.Fault(from: $0, to: "c", udp: false, tcp: false) }
-        let lines = ReportText.paths(
+        let faults = ["a", "b"].map { ConnectivityReport.FailedPath(from: $0, to: "c", udp: false, tcp: false) }
+        let lines = ReportFormatter.paths(
             report(["a", "b", "c"], faults: faults) {
                 $0[2].living = false
                 $0[2].answer = .silent
@@ -73,19 +73,19 @@ struct PathsTextTests {
     func untold() {
         let older = report(["a", "b"], faults: []) { $0[1].answer = .older }
         #expect(older.isGood)
-        #expect(ReportText.paths(older).last == "b runs an earlier release, which does not support this check")
+        #expect(ReportFormatter.paths(older).last == "b runs an earlier release, which does not support this check")
         let silent = report(["a", "b"], faults: []) { $0[1].answer = .silent }
         #expect(!silent.isGood)
-        #expect(ReportText.paths(silent).last?.hasPrefix("b did not respond") == true)
+        #expect(ReportFormatter.paths(silent).last?.hasPrefix("b did not respond") == true)
     }
 
     @Test("one firewall in a large cluster does not fill the screen")
     func many() {
         let names = (0..<100).map { "m\($0)" }
         let faults = names.flatMap { from in
-            names.filter { $0 != from }.map { PathsReport.Fault(from: from, to: $0, udp: false, tcp: true) }
+            names.filter { $0 != from }.map { ConnectivityReport.FailedPath(from: from, to: $0, udp: false, tcp: true) }
         }
-        let lines = ReportText.paths(report(names, faults: faults))
+        let lines = ReportFormatter.paths(report(names, faults: faults))
         #expect(lines.contains("... and 9860 more"))
         #expect(lines.count <= 150)
     }

@@ -47,7 +47,7 @@ struct ReleasedReportTests {
         (one.state, one.weight, one.configuredWeight, one.warmth) = (.up, 5, 2, 40)
         one.weightDecision = .init(value: 5, origin: "lb-2", expiresSeconds: 90.75)
         one.drainDecision = .init(value: false, origin: "lb-1")
-        one.traffic = Tally(requests: 600, failures: 6, inFlight: 4, durations: [0, 500, 100])
+        one.traffic = TrafficStats(requests: 600, failures: 6, inFlight: 4, durations: [0, 500, 100])
         (two.name, two.address, two.state) = ("two", "unix:/run/two.sock", .down)
         (two.weight, two.configuredWeight, two.keepsSessions) = (1, 1, true)
         two.down = .init(reason: "status 503", seconds: 12.5)
@@ -56,10 +56,10 @@ struct ReleasedReportTests {
         (pool.traffic, pool.backends) = (one.traffic, [one, two])
         var (route, listener, report) = (RouteReport(), ListenerReport(), NodeReport())
         (route.match, route.target, route.limit) = ("GET /a", "api", "9 per 1s")
-        route.traffic = Tally(requests: 60, failures: 0, inFlight: 0)
+        route.traffic = TrafficStats(requests: 60, failures: 0, inFlight: 0)
         (listener.name, listener.address, listener.kind) = ("web", "0.0.0.0:443", "http")
         (listener.isSecure, listener.limit, listener.routes) = (true, "20 at a time by client_ip", [route])
-        listener.traffic = Tally(requests: 30, failures: 1, inFlight: 2)
+        listener.traffic = TrafficStats(requests: 30, failures: 1, inFlight: 2)
         (report.traffic, report.pools, report.listeners) = (pool.traffic, [pool], [listener])
         report.certificates = [.init(user: "listener web", file: "/etc/web.pem", expiry: 1_800_000_000)]
         report.messages = [.init(time: 1_700_000_000, level: "notice", text: "backend is down")]
@@ -83,7 +83,7 @@ struct ReleasedReportTests {
     }
 
     private static func document(_ report: NodeReport) throws -> String {
-        var overview = Overview()
+        var overview = ClusterOverview()
         (overview.node, overview.report) = ("lb-1", report)
         overview.report.begin(as: "lb-1")
         let text = String(decoding: try JSONDocument.encode(overview).dropLast(), as: UTF8.self)

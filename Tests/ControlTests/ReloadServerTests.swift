@@ -6,7 +6,7 @@ import Testing
 
 @Suite("Reload over the admin endpoint")
 struct ReloadServerTests {
-    private func ask(_ outcome: ReloadOutcome) async throws -> Result<AdminClient.ReloadAnswer, AdminClientError> {
+    private func ask(_ outcome: ReloadOutcome) async throws -> Result<AdminClient.ReloadResponse, AdminClientError> {
         let admin = ServerHarness.admin(ServerHarness.loopback, Fixtures.sources(reload: { outcome }))
         return try await ServerHarness.with(admin) { endpoint in
             try await ServerHarness.blocking {

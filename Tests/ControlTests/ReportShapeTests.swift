@@ -104,7 +104,7 @@ struct ReportShapeTests {
     func origins() throws {
         var pool = PoolReport()
         pool.origin = "container a"
-        let fault = OriginFault(origin: "container a", level: "error", text: "x")
+        let fault = OriginDiagnostic(origin: "container a", level: "error", text: "x")
         let document = PoolsDocument(pools: [pool], faults: [fault])
         #expect(
             try text(document)

@@ -25,7 +25,7 @@ enum ServerHarness {
 
     static func admin(
         _ endpoint: Endpoint = loopback,
-        _ sources: ControlSources = Fixtures.sources(),
+        _ sources: AdminHandlers = Fixtures.sources(),
         access: Configuration.AdminAccess = .init(),
         tokens: AdminTokens? = nil
     ) -> AdminServer {
@@ -39,7 +39,7 @@ enum ServerHarness {
         )
     }
 
-    static func health(_ endpoint: Endpoint = loopback, _ sources: ControlSources = Fixtures.sources()) -> HealthServer
+    static func health(_ endpoint: Endpoint = loopback, _ sources: AdminHandlers = Fixtures.sources()) -> HealthServer
     {
         HealthServer(
             endpoint: endpoint,

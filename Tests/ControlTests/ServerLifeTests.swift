@@ -7,7 +7,7 @@ import Testing
 @testable import Control
 
 @Suite("Control server lifecycle", .timeLimit(.minutes(3)))
-struct ServerLifeTests {
+struct ServerLifecycleTests {
     @Test("the bound address has the port that the kernel chose", arguments: ["127.0.0.1", "::1"])
     func boundPort(host: String) async throws {
         try await ServerHarness.with(ServerHarness.admin(.ip(host, port: 0))) { endpoint in
@@ -23,7 +23,7 @@ struct ServerLifeTests {
     func addressInUse() async throws {
         try await ServerHarness.with(ServerHarness.admin()) { endpoint in
             let second = ServerHarness.health(endpoint)
-            let expected = ControlError(endpoint: "health", address: endpoint, reason: .cannotBind(errno: EADDRINUSE))
+            let expected = ControlServerError(endpoint: "health", address: endpoint, reason: .cannotBind(errno: EADDRINUSE))
             await #expect(throws: expected) { try await second.run() }
             await #expect(throws: expected) { try await second.boundAddress }
             #expect(expected.description == "health: cannot listen on \(endpoint.text): Address already in use")
@@ -36,7 +36,7 @@ struct ServerLifeTests {
             var addresses = [ServerHarness.loopback, ServerHarness.loopback]
             addresses.insert(taken, at: place)
             let server = ServerHarness.admin(addresses[0], access: .init(otherAddresses: Array(addresses[1...])))
-            let expected = ControlError(endpoint: "admin", address: taken, reason: .cannotBind(errno: EADDRINUSE))
+            let expected = ControlServerError(endpoint: "admin", address: taken, reason: .cannotBind(errno: EADDRINUSE))
             let run = Task { try await server.run() }
             await #expect(throws: expected) { try await server.boundAddress }
             await #expect(throws: expected) { try await run.value }
@@ -74,7 +74,7 @@ struct ServerLifeTests {
         try await ServerHarness.withSocketPath { path in
             try await ServerHarness.with(ServerHarness.admin(.unix(path))) { endpoint in
                 let second = ServerHarness.admin(.unix(path))
-                await #expect(throws: ControlError(endpoint: "admin", address: endpoint, reason: .socketInUse)) {
+                await #expect(throws: ControlServerError(endpoint: "admin", address: endpoint, reason: .socketInUse)) {
                     try await second.run()
                 }
                 let status = try await ServerHarness.blocking { try AdminClient(of: endpoint).status() }
@@ -88,7 +88,7 @@ struct ServerLifeTests {
         try await ServerHarness.withSocketPath { path in
             close(open(path, O_WRONLY | O_CREAT, 0o600))
             let server = ServerHarness.admin(.unix(path))
-            await #expect(throws: ControlError(endpoint: "admin", address: .unix(path), reason: .notASocket)) {
+            await #expect(throws: ControlServerError(endpoint: "admin", address: .unix(path), reason: .notASocket)) {
                 try await server.run()
             }
             #expect(access(path, F_OK) == 0)
@@ -101,7 +101,7 @@ struct ServerLifeTests {
         await server.stop()
         await server.stop()
         try await server.run()
-        await #expect(throws: ControlError(endpoint: "admin", address: ServerHarness.loopback, reason: .stopped)) {
+        await #expect(throws: ControlServerError(endpoint: "admin", address: ServerHarness.loopback, reason: .stopped)) {
             try await server.boundAddress
         }
     }

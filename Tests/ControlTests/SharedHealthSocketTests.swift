@@ -22,7 +22,7 @@ struct SharedHealthSocketTests {
 
         deinit { close(self.descriptor) }
 
-        func server(_ sources: ControlSources, isInformed: @escaping @Sendable () async throws -> Void = {})
+        func server(_ sources: AdminHandlers, isInformed: @escaping @Sendable () async throws -> Void = {})
             -> HealthServer
         {
             HealthServer(

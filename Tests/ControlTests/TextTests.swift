@@ -40,7 +40,7 @@ struct TextTests {
     @Test("the pools table has one row per backend")
     func pools() {
         #expect(
-            ReportText.pools(Fixtures.pools) == [
+            ReportFormatter.pools(Fixtures.pools) == [
                 "POOL  BACKEND  ADDRESS             STATE      WEIGHT  IN FLIGHT  IN CLUSTER  REQUESTS  FAILURES",
                 "api   one      10.0.1.10:8000      up          5 (2)          4           9       100         1",
                 "api   two      unix:/run/two.sock  unchecked       1          0           0         0         0",
@@ -53,7 +53,7 @@ struct TextTests {
         var pools = Fixtures.pools
         pools[0].backends[1].state = .down
         pools[0].backends[1].down = .init(reason: "gRPC: status 14 (\u{1B}[2Jno)", seconds: 75)
-        let lines = ReportText.pools(pools)
+        let lines = ReportFormatter.pools(pools)
         #expect(lines[0].hasSuffix("FAILURES  DOWN BECAUSE"))
         #expect(lines[1].hasSuffix("       1"))
         #expect(lines[2].hasSuffix(#"       0  gRPC: status 14 (\u{1b}[2Jno), for 1m 15s"#))
@@ -69,13 +69,13 @@ struct TextTests {
         }
         var pools = Fixtures.pools
         pools[0].sources = [source("host", "app", "current", nil)]
-        #expect(ReportText.pools(pools) == ReportText.pools(Fixtures.pools))
+        #expect(ReportFormatter.pools(pools) == ReportFormatter.pools(Fixtures.pools))
         pools[0].sources = [
             source("file", "/x", "current", nil), source("host", "app", "current", nil),
             source("host", "old", "missing", "DNS has no address for it"),
         ]
         #expect(
-            ReportText.pools(pools).suffix(4) == [
+            ReportFormatter.pools(pools).suffix(4) == [
                 "",
                 "POOL  BACKENDS FROM  STATE    ENTRIES     AGE  ERROR",
                 "api   file /x        current        2  1m 15s",
@@ -89,11 +89,11 @@ struct TextTests {
         var pools = Fixtures.pools
         pools[0].origin = "container shop-web-1"
         let faults = [
-            OriginFault(origin: "container a", level: "error", text: "apus.pool.algorithm: must be random"),
-            OriginFault(origin: "docker", level: "warning", text: "gives no answer"),
+            OriginDiagnostic(origin: "container a", level: "error", text: "apus.pool.algorithm: must be random"),
+            OriginDiagnostic(origin: "docker", level: "warning", text: "gives no answer"),
         ]
         #expect(
-            ReportText.pools(pools, faults: faults).dropFirst(3) == [
+            ReportFormatter.pools(pools, faults: faults).dropFirst(3) == [
                 "",
                 "POOL  BACKENDS FROM         STATE  ENTRIES  AGE  ERROR",
                 "api   container shop-web-1               2    -",
@@ -108,7 +108,7 @@ struct TextTests {
     @Test("the members table marks the queried node with an asterisk")
     func members() {
         #expect(
-            ReportText.members(Fixtures.members) == [
+            ReportFormatter.members(Fixtures.members) == [
                 "MEMBER  STATE               READY     ADDRESS             HOST    ZONE  VERSION  IN FLIGHT     AGE  PROTOCOL",
                 "lb-1 *  alive               yes       10.0.0.5:7946       host-1  -     1.2.3            3    0.0s         2",
                 "lb-2-1  suspect (TCP only)  draining  [2001:db8::6]:7946  host-2  a     1.2.4           40  1m 15s         -",
@@ -124,19 +124,19 @@ struct TextTests {
     func age(seconds: Double?, text: String) {
         var member = Fixtures.members[0]
         member.ageSeconds = seconds
-        #expect(ReportText.age(of: member) == text)
+        #expect(ReportFormatter.age(of: member) == text)
     }
 
     @Test("the cluster summary shows its encryption state")
     func cluster() {
         let cluster = ClusterStatus(name: "blue", keyID: nil, insecure: true, joined: false)
-        #expect(ReportText.text(cluster) == "blue, insecure, not joined")
+        #expect(ReportFormatter.text(cluster) == "blue, insecure, not joined")
     }
 
     @Test("a status names every check")
     func status() {
         #expect(
-            ReportText.status(Fixtures.status) == [
+            ReportFormatter.status(Fixtures.status) == [
                 "Node       lb-1",
                 "Version    1.2.3",
                 "Ready      yes",
@@ -161,7 +161,7 @@ struct TextTests {
         ]
     )
     func uptime(seconds: Double, text: String) {
-        #expect(ReportText.uptime(seconds: seconds) == text)
+        #expect(ReportFormatter.uptime(seconds: seconds) == text)
     }
 
     @Test(

@@ -39,7 +39,7 @@ struct TokenFileTests {
 
     @Test("a missing file reports the system error")
     func missing() {
-        let fault = TokenFile.Fault(description: "/nonexistent/t: cannot be read: No such file or directory")
+        let fault = TokenFile.LoadError(description: "/nonexistent/t: cannot be read: No such file or directory")
         #expect(throws: fault) { _ = try TokenFile.read(at: "/nonexistent/t") }
     }
 
@@ -72,7 +72,7 @@ struct TokenFileTests {
             do throws(TokenFile.Fault) {
                 let tokens = try TokenFile.tokens(in: Array(changed.utf8), of: "t")
                 let isGood = tokens.allSatisfy { !$0.isEmpty && $0.utf8.allSatisfy { (0x21...0x7E).contains($0) } }
-                if tokens.isEmpty || !isGood { throw TokenFile.Fault(description: "secret") }
+                if tokens.isEmpty || !isGood { throw TokenFile.LoadError(description: "secret") }
             } catch {
                 try #require(error.description.hasPrefix("t:") && !error.description.contains("secret"))
             }

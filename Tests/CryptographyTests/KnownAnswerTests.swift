@@ -3,7 +3,7 @@ import Testing
 @testable import Cryptography
 
 /// Test vectors from the standards or from another library.
-@Suite struct KnownAnswerTests {
+@Suite struct CryptoVectorTests {
     @Test func hashes_are_those_of_the_standards() {
         // FIPS 180-4, "abc".
         let text = Array("abc".utf8)

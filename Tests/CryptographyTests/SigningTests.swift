@@ -33,15 +33,15 @@ import Testing
     @Test func a_certificate_says_what_it_was_made_with() throws {
         let (key, other) = (try #require(SigningKey.make()), try #require(SigningKey.make()))
         let names: [CertificateName] = ["a.example", .address([203, 0, 113, 7]), "*.b.example"]
-        let pem = try #require(OwnCertificate.pem(names: names, key: key, validity: 1_800_000_000...1_800_086_400))
-        let facts = try #require(CertificateFacts(pem: pem, key: key))
+        let pem = try #require(SelfSignedCertificate.pem(names: names, key: key, validity: 1_800_000_000...1_800_086_400))
+        let facts = try #require(CertificateMetadata(pem: pem, key: key))
         #expect(facts.names == names)
         #expect(facts.notBefore == 1_800_000_000)
         #expect(facts.notAfter == 1_800_086_400)
         #expect(facts.issuer == "CN=certificate pending")
         #expect(!facts.serial.isEmpty)
-        #expect(CertificateFacts(pem: pem, key: other) == nil)
-        #expect(CertificateFacts(pem: Array(pem.dropLast(200)), key: key) == nil)
+        #expect(CertificateMetadata(pem: pem, key: other) == nil)
+        #expect(CertificateMetadata(pem: Array(pem.dropLast(200)), key: key) == nil)
     }
 
     @Test func a_request_has_its_names() throws {

@@ -4,14 +4,14 @@ import Testing
 @testable import Demo
 
 @Suite("The demo's backends")
-struct DemoBehaviourTests {
+struct DemoBackendSimulatorTests {
     private static let start = NIODeadline.uptimeNanoseconds(1_000_000_000)
 
     private func time(_ milliseconds: Int64) -> NIODeadline { Self.start + .milliseconds(milliseconds) }
 
     @Test("eight requests run concurrently, and the ninth is queued")
     func workers() {
-        let behaviour = DemoBehaviour(.steady, start: Self.start)
+        let behaviour = DemoBackendSimulator(.steady, start: Self.start)
         for _ in 0..<8 {
             #expect(behaviour.begin(now: time(0), luck: 0.5) == .answer(status: 200, after: .milliseconds(40)))
         }
@@ -23,14 +23,14 @@ struct DemoBehaviourTests {
 
     @Test("service time ranges from 0.5 to 1.5 times the mean")
     func luck() {
-        let behaviour = DemoBehaviour(.slow, start: Self.start)
+        let behaviour = DemoBackendSimulator(.slow, start: Self.start)
         #expect(behaviour.begin(now: time(0), luck: 0) == .answer(status: 200, after: .milliseconds(40)))
         #expect(behaviour.begin(now: time(0), luck: 1) == .answer(status: 200, after: .milliseconds(120)))
     }
 
     @Test("the weak backend slows down with concurrency")
     func weak() {
-        let behaviour = DemoBehaviour(.weak, start: Self.start)
+        let behaviour = DemoBackendSimulator(.weak, start: Self.start)
         #expect(behaviour.begin(now: time(0), luck: 0.5) == .answer(status: 200, after: .milliseconds(10)))
         _ = behaviour.begin(now: time(0), luck: 0.5)
         _ = behaviour.begin(now: time(0), luck: 0.5)
@@ -39,7 +39,7 @@ struct DemoBehaviourTests {
 
     @Test("the flaky backend fails for two of every five seconds unless failures are disabled")
     func flaky() {
-        let behaviour = DemoBehaviour(.flaky, start: Self.start)
+        let behaviour = DemoBackendSimulator(.flaky, start: Self.start)
         #expect(behaviour.healthReaction(now: time(500)) == .answer(status: 200, after: .zero))
         for second in [1_000, 2_999, 6_500] as [Int64] {
             #expect(behaviour.begin(now: time(second), luck: 0.5) == .hangUp)
@@ -53,7 +53,7 @@ struct DemoBehaviourTests {
 
     @Test("the other backends never fail", arguments: [DemoBackendKind.steady, .slow, .weak])
     func reliable(kind: DemoBackendKind) {
-        let behaviour = DemoBehaviour(kind, start: Self.start)
+        let behaviour = DemoBackendSimulator(kind, start: Self.start)
         for second in 0..<10 as Range<Int64> {
             #expect(behaviour.healthReaction(now: time(second * 1_000)) == .answer(status: 200, after: .zero))
         }

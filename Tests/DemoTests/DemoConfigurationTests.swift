@@ -6,7 +6,7 @@ import Testing
 
 @Suite("Configurations of the demo's nodes")
 struct DemoConfigurationTests {
-    private func load(_ cluster: DemoConfiguration.ClusterPart?) throws -> Configuration {
+    private func load(_ cluster: DemoConfiguration.ClusterSection?) throws -> Configuration {
         let demo = DemoConfiguration(
             name: "node-2",
             backends: DemoBackendKind.allCases.enumerated().map { ($0.element, 8_001 + $0.offset) },

@@ -23,7 +23,7 @@ struct DemoScriptTests {
     @Test("each scenario is either played or listed as omitted", arguments: [1, 3, 4, 5, 10, 60, 1_000])
     func nothingIsForgotten(seconds: Int) {
         let script = DemoScript(seconds: seconds)
-        for act in DemoAct.allCases {
+        for act in DemoScenario.allCases {
             #expect(script.slots.contains { $0.act == act } != script.omitted.contains(act))
         }
     }
@@ -33,9 +33,9 @@ struct DemoScriptTests {
         arguments: [
             (1, []), (3, [.comparison]), (4, [.drain, .comparison]), (5, [.weight, .drain, .comparison]),
             (14, [.weight, .drain, .kill, .comparison]), (60, [.weight, .drain, .kill, .comparison]),
-        ] as [(Int, [DemoAct])]
+        ] as [(Int, [DemoScenario])]
     )
-    func fewerActs(seconds: Int, acts: [DemoAct]) {
+    func fewerActs(seconds: Int, acts: [DemoScenario]) {
         #expect(DemoScript(seconds: seconds).slots.map(\.act) == acts)
     }
 
@@ -51,7 +51,7 @@ struct DemoScriptTests {
     func endless() {
         let script = DemoScript(seconds: nil)
         #expect(script.repeats && script.omitted.isEmpty)
-        #expect(script.slots.map(\.act) == DemoAct.allCases)
-        #expect(script.slots.map(\.length) == DemoAct.allCases.map(\.length))
+        #expect(script.slots.map(\.act) == DemoScenario.allCases)
+        #expect(script.slots.map(\.length) == DemoScenario.allCases.map(\.length))
     }
 }

@@ -10,13 +10,13 @@ struct DemoSummaryTests {
         without: .init(seconds: 5, answers: 1_990, maxOverMean: nil, p50: 50_000, p99: 412_000)
     )
 
-    private func lines(comparison: DemoComparison? = DemoSummaryTests.comparison, omitted: [DemoAct] = []) -> [String] {
+    private func lines(comparison: DemoComparison? = DemoSummaryTests.comparison, omitted: [DemoScenario] = []) -> [String] {
         var load = LoadResults()
         load.answers = [0, 12_340, 0, 0, 5]
         load.cut = 7
         load.broken = 2
         load.moved = 31
-        var line = BackendLine()
+        var line = DemoBackendReport()
         line.requests = 100
         let backends = DemoBackendKind.allCases.map { (kind: $0, line: line) }
         return DemoSummary(
@@ -70,9 +70,9 @@ struct DemoSummaryTests {
 
     @Test("durations and outcomes")
     func numbers() {
-        #expect(DemoNumbers.whole(.microseconds(1_068_400)) == "1,068 ms")
-        #expect(DemoNumbers.seconds(.milliseconds(1_460)) == "1.5 s")
-        #expect(DemoNumbers.outcome(.milliseconds(68), "applied on all three") == "applied on all three after 68 ms")
-        #expect(DemoNumbers.outcome(nil, "applied on all three") == "not applied on all three in time")
+        #expect(DemoNumberFormat.whole(.microseconds(1_068_400)) == "1,068 ms")
+        #expect(DemoNumberFormat.seconds(.milliseconds(1_460)) == "1.5 s")
+        #expect(DemoNumberFormat.outcome(.milliseconds(68), "applied on all three") == "applied on all three after 68 ms")
+        #expect(DemoNumberFormat.outcome(nil, "applied on all three") == "not applied on all three in time")
     }
 }

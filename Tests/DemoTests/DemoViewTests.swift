@@ -36,14 +36,14 @@ struct DemoViewTests {
     }
 
     /// A snapshot in which the second of three nodes is dead.
-    private func moment(after time: Duration, requests: Int, failures: Int = 0) -> DemoView.Moment {
-        var line = BackendLine()
+    private func moment(after time: Duration, requests: Int, failures: Int = 0) -> DemoView.Snapshot {
+        var line = DemoBackendReport()
         line.requests = requests
         var load = LoadResults()
         load.answers = [0, requests, 0, 0, failures]
         load.answersByNode = [requests, 0, requests / 2]
         load.cut = 3
-        return DemoView.Moment(
+        return DemoView.Snapshot(
             time: Self.start + time,
             page: "http://127.0.0.1:3/",
             nodes: ["node-1", "node-2", "node-3"],
@@ -58,7 +58,7 @@ struct DemoViewTests {
         )
     }
 
-    private func lines(_ now: DemoView.Moment, before: DemoView.Moment? = nil, story: [String] = []) -> [ScreenLine] {
+    private func lines(_ now: DemoView.Snapshot, before: DemoView.Snapshot? = nil, story: [String] = []) -> [ScreenLine] {
         DemoView(now: now, before: before).lines(elapsed: .seconds(12), story: story)
     }
 

@@ -4,13 +4,13 @@ import Testing
 @testable import Demo
 
 @Suite("Evenness of the backends' load")
-struct EvennessTests {
-    private func samples(_ counts: [Int], from moment: Int = 100) -> [BackendLine.Sample] {
-        counts.enumerated().map { BackendLine.Sample(moment: moment + $0.offset, inFlight: $0.element) }
+struct LoadEvennessTests {
+    private func samples(_ counts: [Int], from moment: Int = 100) -> [DemoBackendReport.Sample] {
+        counts.enumerated().map { DemoBackendReport.Sample(moment: moment + $0.offset, inFlight: $0.element) }
     }
 
     private func evenness(_ backends: [[Int]], weights: [Int]) -> Double? {
-        var evenness = Evenness(weights: weights, moments: 100...200)
+        var evenness = LoadEvenness(weights: weights, moments: 100...200)
         for (index, counts) in backends.enumerated() { evenness.add(samples(counts), of: index) }
         return evenness.maxOverMean
     }
@@ -37,7 +37,7 @@ struct EvennessTests {
 
     @Test("idle, incomplete and out-of-window ticks are ignored")
     func ignored() throws {
-        var evenness = Evenness(weights: [1, 1], moments: 100...200)
+        var evenness = LoadEvenness(weights: [1, 1], moments: 100...200)
         #expect(evenness.maxOverMean == nil)
         evenness.add(samples([0, 7, 2]), of: 0)
         evenness.add(samples([0]), of: 1)
@@ -49,12 +49,12 @@ struct EvennessTests {
 
     @Test("a backend report round-trips through its line format")
     func line() throws {
-        var line = BackendLine()
+        var line = DemoBackendReport()
         line.requests = 12
         line.failures = 3
         line.samples = samples([1, 0, 25])
-        #expect(BackendLine(line: line.line) == line)
-        #expect(BackendLine(line: BackendLine().line) == BackendLine())
+        #expect(DemoBackendReport(line: line.line) == line)
+        #expect(DemoBackendReport(line: DemoBackendReport().line) == DemoBackendReport())
     }
 
     @Test(
@@ -62,13 +62,13 @@ struct EvennessTests {
         arguments: ["", "1", "a 1", "1 2 3", "1 2 3:", "1 2 3:4:5", "1 2 x:1"]
     )
     func noLine(text: String) {
-        #expect(BackendLine(line: text) == nil)
+        #expect(DemoBackendReport(line: text) == nil)
     }
 
     @Test("ticks are 10 ms intervals of the shared clock")
     func moments() {
-        #expect(BackendLine.moment(at: .uptimeNanoseconds(0)) == 0)
-        #expect(BackendLine.moment(at: .uptimeNanoseconds(9_999_999)) == 0)
-        #expect(BackendLine.moment(at: .uptimeNanoseconds(10_000_000)) == 1)
+        #expect(DemoBackendReport.moment(at: .uptimeNanoseconds(0)) == 0)
+        #expect(DemoBackendReport.moment(at: .uptimeNanoseconds(9_999_999)) == 0)
+        #expect(DemoBackendReport.moment(at: .uptimeNanoseconds(10_000_000)) == 1)
     }
 }

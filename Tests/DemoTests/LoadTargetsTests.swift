@@ -71,10 +71,10 @@ struct LoadTargetsTests {
 
     @Test(
         "commands round-trip through their line format",
-        arguments: [.ports([1, 65_535]), .kill(2), .back(1, port: 80), .rate(400), .window, .end] as [LoadOrder]
+        arguments: [.ports([1, 65_535]), .kill(2), .back(1, port: 80), .rate(400), .window, .end] as [LoadGeneratorCommand]
     )
-    func orders(order: LoadOrder) {
-        #expect(LoadOrder(line: order.line) == order)
+    func orders(order: LoadGeneratorCommand) {
+        #expect(LoadGeneratorCommand(line: order.line) == order)
     }
 
     @Test(
@@ -82,6 +82,6 @@ struct LoadTargetsTests {
         arguments: ["", "ports", "ports 0", "ports 65536", "kill", "kill -1", "back 1", "rate 0", "window 1", "go"]
     )
     func noOrder(text: String) {
-        #expect(LoadOrder(line: text) == nil)
+        #expect(LoadGeneratorCommand(line: text) == nil)
     }
 }

@@ -15,7 +15,7 @@ struct DiscoveryTests {
 
         /// Runs discovery for a pool while `body` runs, passing it the initial backends.
         static func with(
-            _ names: TestNames = TestNames(),
+            _ names: MockNameLookup = MockNameLookup(),
             backends: String,
             _ body: (Running, [String]) async throws -> Void
         ) async throws {
@@ -35,7 +35,7 @@ struct DiscoveryTests {
         }
 
         /// Waits until the only list is in a state.
-        func until(_ state: SourceReport.State) async throws -> SourceReport {
+        func until(_ state: DiscoverySourceStatus.State) async throws -> DiscoverySourceStatus {
             while true {
                 if let source = discovery.report.first, source.state == state { return source }
                 try await Task.sleep(for: .milliseconds(5))
@@ -59,7 +59,7 @@ struct DiscoveryTests {
 
     @Test("resolves backends at startup", .timeLimit(.minutes(3)))
     func start() async throws {
-        let names = TestNames(["app": ["10.0.0.1", "10.0.0.2"], "one": ["10.0.0.3"]])
+        let names = MockNameLookup(["app": ["10.0.0.1", "10.0.0.2"], "one": ["10.0.0.3"]])
         names.serve("_x._tcp.app", [ServiceRecord(target: "one", port: 81)])
         try await Running.with(names, backends: #"["app:80", {srv: _x._tcp.app}]"#) { _, first in
             #expect(first == ["10.0.0.1:80", "10.0.0.2:80", "one:81"])
@@ -68,7 +68,7 @@ struct DiscoveryTests {
 
     @Test("startup does not wait forever for DNS", .timeLimit(.minutes(3)))
     func silence() async throws {
-        let names = TestNames()
+        let names = MockNameLookup()
         names.isSilent = true
         defer { names.isSilent = false }
         let discovery = Discovery(lookup: names, logger: Self.silent, patience: .milliseconds(50))
@@ -81,7 +81,7 @@ struct DiscoveryTests {
 
     @Test("detects an address change soon after a connection failure", .timeLimit(.minutes(3)))
     func moved() async throws {
-        let names = TestNames(["app": ["10.0.0.1", "10.0.0.2"]])
+        let names = MockNameLookup(["app": ["10.0.0.1", "10.0.0.2"]])
         names.lifetime = .seconds(3_600)
         try await Running.with(names, backends: #"["app:80"]"#) { running, first in
             #expect(first == ["10.0.0.1:80", "10.0.0.2:80"])
@@ -93,7 +93,7 @@ struct DiscoveryTests {
 
     @Test("a list counts as unread until this node or another has read it", .timeLimit(.minutes(3)))
     func unread() async throws {
-        let names = TestNames()
+        let names = MockNameLookup()
         names.isSilent = true
         defer { names.isSilent = false }
         let discovery = Discovery(lookup: names, logger: Self.silent, patience: .seconds(30))
@@ -102,7 +102,7 @@ struct DiscoveryTests {
         _ = discovery.draft(configuration)
         #expect(discovery.unreadLists == ["app"])
         let told = AgedList(values: [ScopedAddress("10.0.0.1")].compactMap(\.self), age: .seconds(1))
-        discovery.apply(MemberLists(addresses: { _ in told }, services: { _ in nil }, backends: { _ in nil }))
+        discovery.apply(PeerListQueries(addresses: { _ in told }, services: { _ in nil }, backends: { _ in nil }))
         // The name server has not answered yet.
         #expect(await discovery.apply(configuration).pools[0].backends.first?.resolved == [.ip("10.0.0.1", port: 80)])
         #expect(discovery.unreadLists == [])
@@ -110,7 +110,7 @@ struct DiscoveryTests {
 
     @Test("a backend counts as unlisted only after a successful lookup", .timeLimit(.minutes(3)))
     func leftOut() async throws {
-        let names = TestNames(["app": ["10.0.0.1", "10.0.0.2"]])
+        let names = MockNameLookup(["app": ["10.0.0.1", "10.0.0.2"]])
         let asked: Set = ["10.0.0.1:80", "10.0.0.3:80", "10.0.0.9:80", "app:80"]
         try await Running.with(names, backends: #"["app:80", "10.0.0.9:80"]"#) { running, _ in
             #expect(running.discovery.leftOut(asked, of: "main") == ["10.0.0.3:80"])
@@ -126,7 +126,7 @@ struct DiscoveryTests {
 
     @Test("a pool keeps its backends until their replacements are resolved", .timeLimit(.minutes(3)))
     func replacedHosts() async throws {
-        let names = TestNames(["a": ["10.0.0.1"], "b": ["10.0.0.2"]])
+        let names = MockNameLookup(["a": ["10.0.0.1"], "b": ["10.0.0.2"]])
         names.serve("_x._tcp.app", [ServiceRecord(target: "a", port: 80)])
         try await Running.with(names, backends: "{srv: _x._tcp.app}") { running, first in
             #expect(first == ["a:80"])
@@ -151,7 +151,7 @@ struct DiscoveryTests {
 
     @Test("a rolled-back configuration gets its backends immediately", .timeLimit(.minutes(3)))
     func refusedReload() async throws {
-        let names = TestNames(["app": ["10.0.0.1", "10.0.0.2"]])
+        let names = MockNameLookup(["app": ["10.0.0.1", "10.0.0.2"]])
         try await Running.with(names, backends: #"["app:80"]"#) { running, first in
             _ = await running.discovery.apply(try Self.configuration(#"["10.0.0.9:80"]"#))
             names.isSilent = true
@@ -166,12 +166,12 @@ struct DiscoveryTests {
         .timeLimit(.minutes(3))
     )
     func sameAfterReload() async throws {
-        let discovery = Discovery(lookup: TestNames(), logger: Self.silent)
+        let discovery = Discovery(lookup: MockNameLookup(), logger: Self.silent)
         var configuration = try Self.configuration(#"["10.0.0.9:80"]"#)
         configuration.pools[0].sources = [.init(kind: .supplied("list"), template: .template)]
         let first = await discovery.apply(configuration).pools[0].backends
         #expect(await discovery.apply(configuration).pools[0].backends == first && discovery.takeChanges().isEmpty)
-        discovery.supply(["list": [ListedBackend(name: "new", address: .ip("10.0.0.1", port: 80))]])
+        discovery.supply(["list": [BackendListEntry(name: "new", address: .ip("10.0.0.1", port: 80))]])
         #expect(discovery.takeChanges().map { $0.backends.map(\.name) } == [["10.0.0.9:80", "new"]])
     }
 
@@ -182,7 +182,7 @@ struct DiscoveryTests {
 
     @Test("rereads a file however it is replaced", .timeLimit(.minutes(3)), arguments: Change.allCases)
     func replaced(change: Change) async throws {
-        let folder = try TestFolder()
+        let folder = try DiscoveryTestDirectory()
         defer { folder.remove() }
         // Like a mounted ConfigMap: a symlink through a symlinked directory.
         let path = "\(folder.path)/list"
@@ -193,7 +193,7 @@ struct DiscoveryTests {
         } else {
             try folder.write("list", "- 10.0.0.1:1\n")
         }
-        let names = TestNames(["a": ["10.0.0.1"], "b": ["10.0.0.2"]])
+        let names = MockNameLookup(["a": ["10.0.0.1"], "b": ["10.0.0.2"]])
         try await Running.with(names, backends: "{file: \(path)}") { running, first in
             #expect(first == [change == .byLink ? "a:1" : "10.0.0.1:1"])
             switch change {
@@ -218,7 +218,7 @@ struct DiscoveryTests {
         ] as [(String?, String)]
     )
     func broken(text: String?, reason: String) async throws {
-        let folder = try TestFolder()
+        let folder = try DiscoveryTestDirectory()
         defer { folder.remove() }
         try folder.write("list", "[10.0.0.1:1]")
         try await Running.with(backends: "{file: \(folder.path)/list}") { running, first in
@@ -235,7 +235,7 @@ struct DiscoveryTests {
 
     @Test("picks up a file that is created later", .timeLimit(.minutes(3)))
     func later() async throws {
-        let folder = try TestFolder()
+        let folder = try DiscoveryTestDirectory()
         defer { folder.remove() }
         try await Running.with(backends: "{file: \(folder.path)/list}") { running, first in
             #expect(first == [])
@@ -247,7 +247,7 @@ struct DiscoveryTests {
 
     @Test("rejects non-regular files without blocking", .timeLimit(.minutes(3)))
     func strange() async throws {
-        let folder = try TestFolder()
+        let folder = try DiscoveryTestDirectory()
         defer { folder.remove() }
         try folder.makePipe("pipe")
         for (name, reason) in [("pipe", "is a pipe or a device"), ("", "is a directory"), ("../../dev/zero", "device")]

@@ -20,7 +20,7 @@ struct BodyEncoderTests {
     /// Encodes all input using a small output buffer.
     private func encode(
         _ bytes: [UInt8],
-        _ purpose: EncodingPurpose,
+        _ purpose: FlushMode,
         by encoder: any BodyEncoder,
         room: Int = 100
     ) -> [UInt8] {

@@ -5,11 +5,11 @@ import Testing
 @Suite("Conditional and range requests")
 struct FileConditionTests {
     /// A file last modified on Sun, 06 Nov 1994 08:49:37 GMT.
-    private let file = FileFacts(size: 10, modified: 784_111_777)
+    private let file = StaticFileMetadata(size: 10, modified: 784_111_777)
 
-    private func verdict(_ fields: KeyValuePairs<String, String>) -> FileConditions.Verdict? {
+    private func verdict(_ fields: KeyValuePairs<String, String>) -> FilePreconditions.Outcome? {
         let fields = Dictionary(uniqueKeysWithValues: fields.map { ($0.key, $0.value) })
-        return FileConditions { Array((fields["\($0)"] ?? "").utf8) }?.verdict(on: file)
+        return FilePreconditions { Array((fields["\($0)"] ?? "").utf8) }?.verdict(on: file)
     }
 
     @Test("the ETag matches nginx's, which browsers may have cached")
@@ -20,7 +20,7 @@ struct FileConditionTests {
     @Test(
         "ranges",
         arguments: [
-            ("bytes=0-3", FileConditions.Verdict.part(0..<4)), ("bytes=4-", .part(4..<10)), ("bytes=-3", .part(7..<10)),
+            ("bytes=0-3", FilePreconditions.Outcome.part(0..<4)), ("bytes=4-", .part(4..<10)), ("bytes=-3", .part(7..<10)),
             ("bytes=8-99999999999999999999", .part(8..<10)), ("bytes=-99", .part(0..<10)), ("BYTES=1-1", .part(1..<2)),
             ("bytes=10-", .outside), ("bytes=-0", .outside), ("bytes=99999999999999999999-", .outside),
             ("bytes=3-2", .whole), ("bytes=0-1,3-4", .whole), ("bytes=a-b", .whole), ("bytes=", .whole),
@@ -28,7 +28,7 @@ struct FileConditionTests {
             ("lines=1-2", .whole), ("bytes=+1-2", .whole),
         ]
     )
-    func ranges(range: String, verdict: FileConditions.Verdict) {
+    func ranges(range: String, verdict: FilePreconditions.Outcome) {
         #expect(self.verdict(["range": range]) == verdict)
     }
 

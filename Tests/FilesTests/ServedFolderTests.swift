@@ -8,8 +8,8 @@ import Testing
 @_silgen_name("setfsuid") private func setFileUser(_ user: uid_t) -> CInt
 
 @Suite("Static file lookup")
-struct ServedFolderTests {
-    private let site = Site([
+struct StaticFileServerTests {
+    private let site = TestSite([
         "index.html": "home", "a.txt": "a", "docs/index.html": "docs", "empty/.keep": "", "b c/ü.txt": "names",
         ".env": "secret", ".git/config": "secret", ".well-known/security.txt": "contact", "page.html": "page",
     ])
@@ -37,7 +37,7 @@ struct ServedFolderTests {
 
     @Test("symlinks are followed inside the directory but never out of it")
     func links() {
-        let outside = Site(["secret.txt": "secret"])
+        let outside = TestSite(["secret.txt": "secret"])
         for (name, target) in [
             ("inner", "docs"), ("inner.txt", "a.txt"), ("outer", outside.path),
             ("outer.txt", "\(outside.path)/secret.txt"),
@@ -121,14 +121,14 @@ struct ServedFolderTests {
 }
 
 @Suite("Static directory validation")
-struct CheckedFolderTests {
+struct StaticDirectoryValidationTests {
     @Test("a missing or non-directory path is reported")
     func problems() {
-        let site = Site(["a.txt": "a"])
-        #expect(ServedFolder.problems(of: site.path) == [])
-        #expect(ServedFolder.problems(of: "\(site.path)/a.txt").map(\.isWarning) == [true])
+        let site = TestSite(["a.txt": "a"])
+        #expect(StaticFileServer.problems(of: site.path) == [])
+        #expect(StaticFileServer.problems(of: "\(site.path)/a.txt").map(\.isWarning) == [true])
         #expect(
-            ServedFolder.problems(of: "\(site.path)/none").first?.message.hasSuffix("create it, or correct the path") == true
+            StaticFileServer.problems(of: "\(site.path)/none").first?.message.hasSuffix("create it, or correct the path") == true
         )
     }
 }

@@ -5,7 +5,7 @@ import HTTPWire
 @testable import Files
 
 /// A temporary directory of static files, with helpers to request them.
-final class Site {
+final class TestSite {
     let path: String
 
     init(_ files: KeyValuePairs<String, String>) {
@@ -78,12 +78,12 @@ final class Site {
         _ fields: [String: String],
         isHead: Bool,
         _ change: (inout Route.Files) -> Void
-    ) -> Result<FileAnswer, FileFault> {
+    ) -> Result<FileResponse, StaticFileError> {
         var files = Route.Files(folder: self.path)
         change(&files)
-        let question = FileQuestion(path: RequestPath.compared(path), isHead: isHead) { name in
+        let question = StaticFileLookup(path: RequestPath.compared(path), isHead: isHead) { name in
             Array((fields["\(name)"] ?? "").utf8)
         }
-        return Result { () throws(FileFault) in try ServedFolder(files).answer(question, mayWait: true) }
+        return Result { () throws(StaticFileError) in try StaticFileServer(files).answer(question, mayWait: true) }
     }
 }

@@ -25,17 +25,17 @@ extension FuzzTarget {
         return lines + files + [Array(history), Packer.bytes(NodeReport())]
     } parse: { input in
         // Writing the input as a line of a file gives it a valid checksum.
-        let overrides = [Decision.Kind.override, .addition].flatMap { kind in
-            (try? DecisionText(DecisionText(otherLines: [input]).bytes(kind), kind))?.decisions ?? []
+        let overrides = [BackendOverride.Kind.override, .addition].flatMap { kind in
+            (try? OverrideFileContents(OverrideFileContents(otherLines: [input]).bytes(kind), kind))?.decisions ?? []
         }
-        let records = (try? RecordText(RecordText(records: [], otherLines: [input]).bytes))?.records ?? []
+        let records = (try? CertificateFileContents(CertificateFileContents(records: [], otherLines: [input]).bytes))?.records ?? []
         for content in records.map({ Array($0.text.utf8) }) {
-            _ = (IssuedCertificate(record: content), SharedAccount(record: content), Course(record: content))
+            _ = (IssuedCertificate(record: content), SharedAccount(record: content), ACMEOrderState(record: content))
         }
         let results: [Bool] = [
             !overrides.isEmpty, !records.isEmpty, (try? KeyFile.read(input, file: "key")) != nil,
             SharedTable(entries: 100, bytes: 1 << 20, seed: 1).read(file: input, now: 1),
-            Packer.value(RolloutBook.self, in: input) != nil, Packer.value(NodeReport.self, in: input) != nil,
+            Packer.value(RolloutHistory.self, in: input) != nil, Packer.value(NodeReport.self, in: input) != nil,
             Packer.value(ConfigurationBundle.self, in: input) != nil,
         ]
         return results.contains(true)
@@ -43,8 +43,8 @@ extension FuzzTarget {
 
     private static let secret = [UInt8](repeating: 7, count: 33)
     private static let jwks = #"{"keys": [{"kty": "oct", "alg": "HS256", "k": "\#(Base64.text(of: secret))"}]}"#
-    private static let keySet = try? KeySet(document: Array(jwks.utf8))
-    private static let pointers = PointerTree([["a"]: 0, ["b", "0", "c"]: 1])
+    private static let keySet = try? JWKSet(document: Array(jwks.utf8))
+    private static let pointers = JSONPointerTree([["a"]: 0, ["b", "0", "c"]: 1])
 
     /// Uses the input as a request body, a JWKS, a whole JWT, and the header and the claims of a correctly signed JWT.
     static let json = Self(name: "json") {
@@ -54,10 +54,10 @@ extension FuzzTarget {
         ])
     } parse: { input in
         guard let keySet else { return false }
-        _ = input.withUnsafeBytes { JSONScanner.values(at: pointers, in: $0, within: ScanBudget()) }
-        _ = try? KeySet(document: input)
+        _ = input.withUnsafeBytes { JSONScanner.values(at: pointers, in: $0, within: MatchBudget()) }
+        _ = try? JWKSet(document: input)
         for token in [input, sign(input, Array("{}".utf8)), sign(Array(#"{"alg": "HS256"}"#.utf8), input)] {
-            _ = try? SignedToken(token, keys: keySet, rules: TokenRules(audiences: ["a"], leeway: 60), now: 1).claim(
+            _ = try? VerifiedJWT(token, keys: keySet, rules: JWTValidationRules(audiences: ["a"], leeway: 60), now: 1).claim(
                 "b.c"
             )
         }
@@ -98,7 +98,7 @@ extension FuzzTarget {
         ]
     } parse: { input in
         _ = DERReader.dotted(input[...])
-        let subject = SubjectText.text(der: input)
-        return (try? RevocationList(input[...])) != nil || LibraryCertificate(der: input) != nil || !subject.isEmpty
+        let subject = SubjectFormatter.text(der: input)
+        return (try? CRL(input[...])) != nil || GnuTLSCertificate(der: input) != nil || !subject.isEmpty
     }
 }

@@ -4,7 +4,7 @@ import Routing
 
 extension FuzzTarget {
     /// A file system in which every path has the same contents, so that includes are cyclic.
-    private struct SingleFile: Surroundings {
+    private struct SingleFile: ConfigurationEnvironment {
         let contents: [UInt8]
 
         func bytes(of path: String) -> [UInt8] { contents }

@@ -13,7 +13,7 @@ extension FuzzTarget {
     } parse: { input in
         let lines = input.split(separator: 10).map { String(decoding: $0, as: UTF8.self) }
         guard lines.count == 2 else { return false }
-        _ = (Patterns.remedy(forPath: lines[0]), Patterns.expression(forValue: lines[0]))
+        _ = (PatternConversion.remedy(forPath: lines[0]), PatternConversion.expression(forValue: lines[0]))
         let rewritten = Pattern(kind: .expression, text: lines[0]).expression
         guard let search = try? RegularExpression(lines[0], searches: true),
             let full = try? RegularExpression(rewritten)
@@ -21,7 +21,7 @@ extension FuzzTarget {
         // Verbs and recursion depend on where the match starts.
         if ["(*", "(?R", "(?0", "\\G", "\\g"].contains(where: { input.contains($0.utf8) }) { return true }
         let results = withBytes(lines[1]) { subject in
-            [search, full].compactMap { $0.matches(subject, within: ScanBudget()) }
+            [search, full].compactMap { $0.matches(subject, within: MatchBudget()) }
         }
         precondition(Set(results).count <= 1, "\(lines) matches differently as \(rewritten)")
         return true
@@ -45,9 +45,9 @@ extension FuzzTarget {
     ) { _ in nil }
 
     /// Merges and compiles a tenant's routes, and returns whether there are any.
-    private static func compile(_ fragments: PartTable) -> Bool {
+    private static func compile(_ fragments: FragmentTable) -> Bool {
         guard let nodeFile else { return false }
-        var merger = PartMerger()
+        var merger = FragmentMerger()
         let (merged, _) = merger.join(fragments, to: nodeFile, checkRegex: RegularExpression.validate)
         let routes = Array(merged.listeners[0].routeGroups.joined())
         precondition((try? Router(routes)) != nil, "one tenant's routes would block all updates of the listener")
@@ -85,7 +85,7 @@ extension FuzzTarget {
             created: 0
         )
         let reader = LabelReader(listeners: ["web"]) { RegularExpression.validate($0) }
-        return compile(PartTable(reader.parts(of: [container]).parts))
+        return compile(FragmentTable(reader.parts(of: [container]).parts))
     }
 
     /// Annotates an Ingress next to a plain one; the extra names `host` and `path` set its rule.
@@ -102,7 +102,7 @@ extension FuzzTarget {
             ])
     } parse: { input in
         guard let nodeFile, let source = nodeFile.kubernetes else { return false }
-        var objects = KnownObjects()
+        var objects = KubernetesObjects()
         let service = #"{"metadata": {"name": "web", "namespace": "shop"}, "spec": {"ports": [{"port": 80}]}}"#
         objects.set(try? JSONDecoder().decode(ServiceObject.self, from: Data(service.utf8)), at: "shop/web")
         objects.set(try? ingress("a", Array("path=/".utf8)), at: "shop/a")
@@ -113,7 +113,7 @@ extension FuzzTarget {
         )
         let changes = objects.takeChanges()
         return compile(
-            translator.translate(objects, after: changes, for: IngressSite.Listener.all(of: nodeFile)).state.parts
+            translator.translate(objects, after: changes, for: IngressRouteBuilder.Listener.all(of: nodeFile)).state.parts
         )
     }
 

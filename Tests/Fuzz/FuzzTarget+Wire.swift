@@ -27,7 +27,7 @@ extension FuzzTarget {
         guard case .complete(let length) = parser.parseRequest(input, limits: limits) else { return false }
         var client = RequestClient(address: IPAddress("192.0.2.1"), isSecure: false)
         if length.isMultiple(of: 2) { client.trust = .forwarded }
-        _ = ForwardedClient.client(parser, in: input, peer: client, trusted: AddressSet())
+        _ = ForwardedClientResolver.client(parser, in: input, peer: client, trusted: AddressSet())
         _ = RequestPath.compared(parser.request.path.slice(of: input))
         withBytes("192.0.2.1") { name in
             var rewrite = RequestRewrite(client: client, clientAddress: name, via: name, fallbackHost: name)
@@ -56,7 +56,7 @@ extension FuzzTarget {
         return true
     }
 
-    private static func decodeChunks(_ body: Slice<UnsafeRawBufferPointer>, from sender: Sender) {
+    private static func decodeChunks(_ body: Slice<UnsafeRawBufferPointer>, from sender: MessageOrigin) {
         var (decoder, rest) = (ChunkedDecoder(from: sender), body)
         while !rest.isEmpty {
             switch decoder.next(UnsafeRawBufferPointer(rebasing: rest)) {
@@ -72,7 +72,7 @@ extension FuzzTarget {
         utf8(["PROXY TCP4 192.0.2.1 192.0.2.2 1000 80\r\n", "PROXY TCP6 ::1 2001:db8::2 1000 80\r\n"])
             + [hex("0d0a0d0a000d0a515549540a 2111 0010 c0000201 c0000202 03e8 0050 02000161")]
     } parse: { input in
-        if case .complete = input.withUnsafeBytes(ProxyHeader.parse) { true } else { false }
+        if case .complete = input.withUnsafeBytes(ProxyProtocolHeader.parse) { true } else { false }
     }
 
     static let clientHello = Self(name: "client-hello") {
@@ -100,7 +100,7 @@ extension FuzzTarget {
     static let gossip = Self(name: "gossip") {
         try release.lines(of: "packets/insecure.txt").map { hex($0.split(separator: " ")[2]) }
     } parse: { input in
-        var network = MiniNetwork(seed: 1)
+        var network = GossipTestNetwork(seed: 1)
         for index in 0..<2 { _ = network.add("lb-\(index + 1)", seeds: [0]) }
         network.run(for: .milliseconds(200))
         let (sender, receiver) = (network.nodes[0], network.nodes[1])
@@ -109,7 +109,7 @@ extension FuzzTarget {
         // The header has 27 bytes and the sender's name, "lb-1" in the seeds.
         let payload = Array(input.dropFirst(31))
         network.deliver(.packet(payload: payload, sender: sender.identity, source: sender.address), to: 1)
-        let now = GossipMoment(monotonic: network.now, wallMilliseconds: sender.identity.epoch)
+        let now = GossipTime(monotonic: network.now, wallMilliseconds: sender.identity.epoch)
         _ = network.nodes[1].machine.answer(now: now, request: payload, sender: sender.identity)
         network.run(for: .seconds(1))
         return PayloadReader(payload) != nil

@@ -6,7 +6,7 @@ import Testing
 
 /// Compares host parsing with a regex for RFC 3986, section 3.2.2, and addresses with the system parser.
 @Suite("Hosts, against a reference")
-struct AuthorityTrials {
+struct HostAndPortFuzzTests {
     private static let samples = [
         "a.example", "a.example:8080", "192.0.2.1:80", "[2001:db8::1]:443", "[::ffff:192.0.2.1]", "[v1.a:b]", "a%20b",
         "a:", "long.example:65535", "long.example:65536",

@@ -18,14 +18,14 @@ struct ChunkedDecoderTests {
     /// Decodes `content` as if it came in parts of the given lengths, the rest at once.
     static func decode(
         _ content: [UInt8],
-        from sender: Sender = .client,
+        from sender: MessageOrigin = .client,
         parts: [Int] = [],
         rules: TrailerRules = TrailerRules(),
         hopNames: [String] = []
     ) -> Decoded {
         var decoder = ChunkedDecoder(from: sender)
         decoder.trailers = rules
-        let hopNames = FieldNames(hopNames)
+        let hopNames = HeaderNameSet(hopNames)
         var decoded = Decoded()
         var available = 0
         for part in parts + [content.count] {
@@ -96,7 +96,7 @@ struct ChunkedDecoderTests {
         arguments: ["5 ", "5 \t ", "5 ;a", "5\t; a=b", "5;a = b", "5; a =\t\"b \"", "5 ; a ; b = c"]
     )
     func whiteSpace(line: String) {
-        for sender in [Sender.client, .backend] {
+        for sender in [MessageOrigin.client, .backend] {
             let decoded = Self.decode(latin1("\(line)\r\nhello\r\n0 \r\n\r\n"), from: sender)
             #expect(text(decoded.forwarded) == "5\r\nhello\r\n0\r\n\r\n" && decoded.hasEnded)
         }
@@ -126,8 +126,8 @@ struct ChunkedDecoderTests {
         #expect(text(Self.decode(body, rules: rules).forwarded) == "0\r\n\(kept)\r\n")
     }
 
-    @Test("trailers listed in Connection are dropped", arguments: [Sender.client, .backend])
-    func hopTrailers(sender: Sender) {
+    @Test("trailers listed in Connection are dropped", arguments: [MessageOrigin.client, .backend])
+    func hopTrailers(sender: MessageOrigin) {
         let body = latin1("0\r\nX-Hop: 1\r\nX-Sum: 2\r\nx-hop: 3\r\n\r\n")
         #expect(
             text(Self.decode(body, from: sender, hopNames: ["x-hop"]).forwarded) == "0\r\nX-Sum: 2\r\n\r\n"

@@ -3,9 +3,9 @@ import TestSupport
 import Testing
 
 @Suite("Chunked bodies, against a reference")
-struct ChunkedTrials {
+struct ChunkedFuzzTests {
     /// A valid body.
-    private func body(_ generator: inout InputMaker) -> [UInt8] {
+    private func body(_ generator: inout FuzzInputGenerator) -> [UInt8] {
         var body: [UInt8] = []
         for _ in 0..<Int.random(in: 0..<5, using: &generator) {
             let size = Int.random(in: 1...40, using: &generator)
@@ -20,7 +20,7 @@ struct ChunkedTrials {
         return body + [13, 10]
     }
 
-    private func line(_ size: Int, _ generator: inout InputMaker) -> [UInt8] {
+    private func line(_ size: Int, _ generator: inout FuzzInputGenerator) -> [UInt8] {
         let zeros = String(repeating: "0", count: Int.random(in: 0...10, using: &generator) == 0 ? 3 : 0)
         let extensions =
             ["", "", "", " ", " ; a\t=b", ";a", ";a=b", ";a=\"b;c\\\"\""].randomElement(using: &generator) ?? ""
@@ -28,7 +28,7 @@ struct ChunkedTrials {
         return latin1(zeros + digits + extensions + "\r\n")
     }
 
-    private func parts(_ content: [UInt8], _ maker: inout InputMaker) -> [Int] {
+    private func parts(_ content: [UInt8], _ maker: inout FuzzInputGenerator) -> [Int] {
         maker.pieces(of: content).map(\.count)
     }
 

@@ -2,7 +2,7 @@ import HTTPWire
 import Testing
 
 @Suite("Connection-oriented authentication")
-struct ConnectionLoginTests {
+struct ConnectionAuthSchemeTests {
     @Test(
         "only NTLM and Negotiate authenticate a connection",
         arguments: [

@@ -3,28 +3,28 @@ import Testing
 
 @testable import HTTPWire
 
-@Suite struct FieldNamesTests {
+@Suite struct HeaderNameSetTests {
     @Test func a_name_is_the_same_in_every_spelling_that_applications_take_for_it() {
         let long = String(repeating: "a-", count: 40) + "b"
-        let names = FieldNames(["Remote-User", "x_groups", long])
+        let names = HeaderNameSet(["Remote-User", "x_groups", long])
         for name in ["remote-user", "REMOTE_USER", "Remote_User", "X-Groups", "x_GROUPS", long, long.uppercased()] {
             #expect(withBytes(name) { names.contains($0) }, "\(name)")
         }
         for name in ["remote-users", "remote user", "x-group", "remote-user-", "", long + "b", long.dropLast() + "c"] {
             #expect(!withBytes(String(name)) { names.contains($0) }, "\(name)")
         }
-        #expect(!withBytes("") { FieldNames().contains($0) } && FieldNames().isEmpty)
+        #expect(!withBytes("") { HeaderNameSet().contains($0) } && HeaderNameSet().isEmpty)
     }
 
     @Test func two_sets_are_joined() {
-        let both = FieldNames(["a"]).union(FieldNames(["B"]))
+        let both = HeaderNameSet(["a"]).union(HeaderNameSet(["B"]))
         #expect(withBytes("b") { both.contains($0) } && withBytes("A") { both.contains($0) })
-        #expect(withBytes("a") { FieldNames().union(both).contains($0) && both.union(FieldNames()).contains($0) })
+        #expect(withBytes("a") { HeaderNameSet().union(both).contains($0) && both.union(HeaderNameSet()).contains($0) })
     }
 
     @Test func a_field_is_replaced_where_it_is_set_and_not_where_it_is_added_or_removed() {
         let changes = RequestChanges(
-            fields: HeadChanges(dropped: ["x-set", "x-removed"], lines: [("X-Set", "x-removed: 1"), ("x-added", "")]),
+            fields: HeaderEdits(dropped: ["x-set", "x-removed"], lines: [("X-Set", "x-removed: 1"), ("x-added", "")]),
             host: nil,
             path: nil
         )

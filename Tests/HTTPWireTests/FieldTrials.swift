@@ -4,7 +4,7 @@ import Testing
 @testable import HTTPWire
 
 @Suite("Header fuzz tests")
-struct FieldTrials {
+struct HeaderFuzzTests {
     @Test("a valid HTTP/2 header keeps its meaning as an HTTP/1.1 line")
     func linelessFields() async throws {
         let names = ["x-a", "a", "-", "_", "!", "A", ":", " ", "é", "\r\n", "0"]
@@ -12,8 +12,8 @@ struct FieldTrials {
         var taken = 0
         try await tryInputs(4_000) { maker in
             let (name, value) = ("x" + maker.text(of: names, below: 4), maker.text(of: values, below: 6))
-            guard Array(name.utf8).withUnsafeBytes(FieldText.isName),
-                Array(value.utf8).withUnsafeBytes(FieldText.isValue)
+            guard Array(name.utf8).withUnsafeBytes(HeaderSyntax.isName),
+                Array(value.utf8).withUnsafeBytes(HeaderSyntax.isValue)
             else { return }
             taken += 1
             let head = "GET / HTTP/1.1\r\nHost: a\r\n\(name): \(value)\r\n\r\n"
@@ -53,7 +53,7 @@ struct FieldTrials {
             let head = "GET / HTTP/1.1\r\nHost: a\r\nCDN-Loop: \(written.joined(separator: ","))\r\n\r\n"
             let parsed = try #require(ParsedHead(request: head))
             let isFound = withExtendedLifetime((place, pool)) {
-                parsed.ask { $0.hasTaken(LoopMark(place: place.bytes, pool: pool.bytes), in: $1) }
+                parsed.ask { $0.hasTaken(CDNLoopToken(place: place.bytes, pool: pool.bytes), in: $1) }
             }
             try #require(isFound == members.contains(own), "\(head)")
         }

@@ -2,7 +2,7 @@ import HTTPWire
 import Testing
 
 @Suite("Route header edits")
-struct HeadChangesTests {
+struct HeaderEditsTests {
     private let forwarded =
         "X-Forwarded-For: 203.0.113.7\r\nX-Forwarded-Proto: http\r\nX-Forwarded-Host: a\r\n"
         + "X-Forwarded-Port: 80\r\nX-Real-IP: 203.0.113.7\r\nVia: 1.1 apus\r\n"
@@ -13,7 +13,7 @@ struct HeadChangesTests {
     }
 
     private func fields(drop dropped: [String] = [], _ lines: (name: String, value: String)...) -> RequestChanges {
-        RequestChanges(fields: HeadChanges(dropped: dropped, lines: lines), host: nil, path: nil)
+        RequestChanges(fields: HeaderEdits(dropped: dropped, lines: lines), host: nil, path: nil)
     }
 
     @Test("* removes all headers except framing headers")
@@ -72,7 +72,7 @@ struct HeadChangesTests {
         let host = String(repeating: "h", count: 250)
         let path = "/" + String(repeating: "p", count: 4_000)
         let changes = RequestChanges(
-            fields: HeadChanges(dropped: [], lines: [("X", String(repeating: "v", count: 4_000))]),
+            fields: HeaderEdits(dropped: [], lines: [("X", String(repeating: "v", count: 4_000))]),
             host: host,
             path: PathRewrite(whole: path)
         )
@@ -92,7 +92,7 @@ struct HeadChangesTests {
 
     @Test("responses change the same way, and keep their framing")
     func responses() throws {
-        let changes = HeadChanges(dropped: ["server", "Set-Cookie"], lines: [("Set-Cookie", "c=3"), ("X", "")])
+        let changes = HeaderEdits(dropped: ["server", "Set-Cookie"], lines: [("Set-Cookie", "c=3"), ("X", "")])
         let response =
             "HTTP/1.1 200 OK\r\nServer: b\r\nSet-Cookie: a=1\r\nContent-Length: 05\r\nset-cookie: b=2\r\nA: b\r\n\r\n"
         let head = try #require(ParsedHead(response: response))

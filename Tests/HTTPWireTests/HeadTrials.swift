@@ -4,7 +4,7 @@ import Testing
 
 /// Valid heads with bytes changed, removed, doubled and mixed: whatever is accepted must be safe to forward.
 @Suite("Mutated heads")
-struct HeadTrials {
+struct HeadFuzzTests {
     static let requests =
         SplitTests.requests + [
             """
@@ -107,7 +107,7 @@ struct HeadTrials {
             let content = maker.mutated(latin1(maker.element(Self.requests)), changes: 2, pieces: Self.pieces)
             let whole = requestOutcome(content)
             var available: [UInt8] = []
-            var last = HeadOutcome.incomplete
+            var last = HeadParseResult.incomplete
             for piece in maker.pieces(of: content) where last == .incomplete {
                 available += piece
                 last = requestOutcome(available)

@@ -2,13 +2,13 @@ import HTTPWire
 import Testing
 
 @Suite("CDN-Loop tokens")
-struct LoopMarkTests {
-    private let place = GuardedBytes(latin1(LoopMark.place(node: "apus-1", listener: "web")))
+struct CDNLoopTokenTests {
+    private let place = GuardedBytes(latin1(CDNLoopToken.place(node: "apus-1", listener: "web")))
     private let pool = GuardedBytes(latin1("api"))
 
     private func hasTaken(_ fields: String) throws -> Bool {
         let head = try #require(ParsedHead(request: "GET / HTTP/1.1\r\nHost: a\r\n\(fields)\r\n"))
-        let mark = LoopMark(place: place.bytes, pool: pool.bytes)
+        let mark = CDNLoopToken(place: place.bytes, pool: pool.bytes)
         return withExtendedLifetime((place, pool)) { head.parser.hasTaken(mark, in: head.guarded.bytes) }
     }
 

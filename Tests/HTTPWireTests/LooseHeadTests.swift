@@ -3,9 +3,9 @@ import Testing
 
 /// Malformed backend heads, with the interpretation of nginx and HAProxy.
 @Suite("Lenient response parsing")
-struct LooseHeadTests {
+struct LenientHeadParserTests {
     /// A head, its repaired form, and whether the connection stays reusable.
-    struct Loose: CustomTestStringConvertible, Sendable {
+    struct RepairCase: CustomTestStringConvertible, Sendable {
         let content: String
         let clean: String
         let isKept: Bool
@@ -20,19 +20,19 @@ struct LooseHeadTests {
     }
 
     /// An example with malformed headers and their repaired form.
-    private static func with(_ fields: String, _ clean: String, isKept: Bool = true) -> Loose {
+    private static func with(_ fields: String, _ clean: String, isKept: Bool = true) -> RepairCase {
         let clean = clean.isEmpty ? "" : clean + "\r\n"
-        return Loose("HTTP/1.1 200 OK\r\n\(fields)\r\n\r\n", "HTTP/1.1 200 OK\r\n\(clean)", isKept: isKept)
+        return RepairCase("HTTP/1.1 200 OK\r\n\(fields)\r\n\r\n", "HTTP/1.1 200 OK\r\n\(clean)", isKept: isKept)
     }
 
-    private static func line(_ line: String, _ clean: String, isKept: Bool = true) -> Loose {
-        Loose("\(line)\r\nContent-Length: 2\r\n\r\n", "\(clean)\r\nContent-Length: 2\r\n", isKept: isKept)
+    private static func line(_ line: String, _ clean: String, isKept: Bool = true) -> RepairCase {
+        RepairCase("\(line)\r\nContent-Length: 2\r\n\r\n", "\(clean)\r\nContent-Length: 2\r\n", isKept: isKept)
     }
 
     private static let length = "Content-Length: 2"
     private static let chunked = "Transfer-Encoding: chunked"
 
-    static let all: [Loose] = [
+    static let all: [RepairCase] = [
         line("HTTP/1.1  200 OK", "HTTP/1.1 200 OK"),
         line("HTTP/1.1\t200 OK", "HTTP/1.1 200 OK"),
         line("HTTP/1.1 200\tOK", "HTTP/1.1 200 OK"),
@@ -40,9 +40,9 @@ struct LooseHeadTests {
         line("HTTP/2.0 200 OK", "HTTP/1.1 200 OK"),
         line("HTTP/0.9 200 OK", "HTTP/1.1 200 OK", isKept: false),
         line("\r\nHTTP/1.1 200 OK", "HTTP/1.1 200 OK", isKept: false),
-        Loose("HTTP/1.1 200 OK\nX: 1\n\n", "HTTP/1.1 200 OK\r\nX: 1\r\n", isKept: false),
-        Loose("HTTP/1.1 200 OK\r\nX: 1\n\(length)\r\n\r\n", "HTTP/1.1 200 OK\r\nX: 1\r\n\(length)\r\n", isKept: false),
-        Loose("HTTP/1.1 200 OK\r\nX: 1\r\n\(length)\r\n\n", "HTTP/1.1 200 OK\r\nX: 1\r\n\(length)\r\n", isKept: false),
+        RepairCase("HTTP/1.1 200 OK\nX: 1\n\n", "HTTP/1.1 200 OK\r\nX: 1\r\n", isKept: false),
+        RepairCase("HTTP/1.1 200 OK\r\nX: 1\n\(length)\r\n\r\n", "HTTP/1.1 200 OK\r\nX: 1\r\n\(length)\r\n", isKept: false),
+        RepairCase("HTTP/1.1 200 OK\r\nX: 1\r\n\(length)\r\n\n", "HTTP/1.1 200 OK\r\nX: 1\r\n\(length)\r\n", isKept: false),
         with("X : 1\r\n\(length)", "X: 1\r\n\(length)"),
         with("X\t :1\r\n\(length)", "X: 1\r\n\(length)"),
         with("X: a\u{1}b\u{7F}c\r\n\(length)", "X: a b c\r\n\(length)"),
@@ -66,7 +66,7 @@ struct LooseHeadTests {
         with("Transfer-Encoding: identity\r\n\(length)", length, isKept: false),
         with("Transfer-Encoding:\r\n\(length)", length, isKept: false),
         with("X : 1\r\n\(chunked)", "X: 1\r\n\(chunked)"),
-        Loose("HTTP/1.0 200 OK\r\n\(chunked)\r\n\r\n", "HTTP/1.1 200 OK\r\n\(chunked)\r\n", isKept: false),
+        RepairCase("HTTP/1.0 200 OK\r\n\(chunked)\r\n\r\n", "HTTP/1.1 200 OK\r\n\(chunked)\r\n", isKept: false),
         with("Connection: a b, x-hop\r\nX-Hop: 1\r\n\(length)", length),
         with("Connection: close, a b\r\n\(length)", length, isKept: false),
     ]
@@ -86,7 +86,7 @@ struct LooseHeadTests {
     }
 
     @Test("unambiguous violations are repaired", arguments: all)
-    func understood(_ loose: Loose) throws {
+    func understood(_ loose: RepairCase) throws {
         let read = try #require(self.read(loose.content))
         #expect(read.clean == loose.clean + "\r\n")
         #expect(read.isKept == loose.isKept)
@@ -95,7 +95,7 @@ struct LooseHeadTests {
     @Test(
         "other violations are rejected with the specific error",
         arguments: [
-            ("garbage\r\n\r\n", HeadError.malformedStatusLine), ("SSH-2.0-x", .malformedStatusLine),
+            ("garbage\r\n\r\n", HeadParseError.malformedStatusLine), ("SSH-2.0-x", .malformedStatusLine),
             ("http/1.1 200 OK\r\n\r\n", .malformedStatusLine), ("HTTP/1.1\r\n\r\n", .malformedStatusLine),
             ("HTTP/1.1 20 OK\r\n\r\n", .malformedStatusLine), ("HTTP/1.1 2000 OK\r\n\r\n", .malformedStatusLine),
             ("HTTP/1.1 099 OK\r\n\r\n", .malformedStatusLine), ("HTTP/1.1 200OK\r\n\r\n", .malformedStatusLine),
@@ -106,7 +106,7 @@ struct LooseHeadTests {
             ("HTTP/1.1 200 OK\r\nTransfer-Encoding : gzip\r\n\r\n", .transferCodingUnsupported),
         ]
     )
-    func refused(_ content: String, _ error: HeadError) {
+    func refused(_ content: String, _ error: HeadParseError) {
         let parser = HeadParser()
         let outcome = latin1(content).withUnsafeBytes {
             parser.parseAnswer($0, limits: generousLimits, requestMethod: .get)
@@ -115,7 +115,7 @@ struct LooseHeadTests {
     }
 
     @Test("a partial head is never treated as complete", arguments: all)
-    func parts(_ loose: Loose) {
+    func parts(_ loose: RepairCase) {
         let content = latin1(loose.content)
         for length in 0..<content.count {
             let guarded = GuardedBytes(Array(content[..<length]))
@@ -129,7 +129,7 @@ struct LooseHeadTests {
     @Test("head limits are enforced")
     func limits() {
         let content = latin1("HTTP/1.1 200 OK\nX: 1\nY: 2\n\n")
-        func outcome(_ size: Int, _ fields: Int) -> HeadOutcome {
+        func outcome(_ size: Int, _ fields: Int) -> HeadParseResult {
             let limits = HeadLimits(headerSize: size, headerFields: fields)
             return content.withUnsafeBytes { HeadParser().parseAnswer($0, limits: limits, requestMethod: .get) }
         }

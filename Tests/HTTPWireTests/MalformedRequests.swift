@@ -4,9 +4,9 @@ import Testing
 /// A head that must be rejected.
 struct MalformedHead: CustomTestStringConvertible, Sendable {
     let content: String
-    let error: HeadError
+    let error: HeadParseError
 
-    init(_ content: String, _ error: HeadError) {
+    init(_ content: String, _ error: HeadParseError) {
         self.content = content
         self.error = error
     }
@@ -19,11 +19,11 @@ enum MalformedRequests {
     static let all = lines + targets + hosts + fieldLines + framing + connection
 
     /// A request that is valid except for the given header lines.
-    private static func with(_ fields: String, _ error: HeadError) -> MalformedHead {
+    private static func with(_ fields: String, _ error: HeadParseError) -> MalformedHead {
         MalformedHead("POST / HTTP/1.1\r\nHost: a\r\n\(fields)\r\n\r\n", error)
     }
 
-    private static func line(_ line: String, _ error: HeadError) -> MalformedHead {
+    private static func line(_ line: String, _ error: HeadParseError) -> MalformedHead {
         MalformedHead("\(line)\r\nHost: a\r\n\r\n", error)
     }
 

@@ -2,11 +2,11 @@ import HTTPWire
 
 /// Malformed or ambiguous responses.
 enum MalformedResponses {
-    private static func with(_ fields: String, _ error: HeadError) -> MalformedHead {
+    private static func with(_ fields: String, _ error: HeadParseError) -> MalformedHead {
         MalformedHead("HTTP/1.1 200 OK\r\n\(fields)\r\n\r\n", error)
     }
 
-    private static func line(_ line: String, _ error: HeadError = .malformedStatusLine) -> MalformedHead {
+    private static func line(_ line: String, _ error: HeadParseError = .malformedStatusLine) -> MalformedHead {
         MalformedHead("\(line)\r\nServer: x\r\n\r\n", error)
     }
 

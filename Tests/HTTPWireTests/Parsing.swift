@@ -5,18 +5,18 @@ import HTTPWire
 let generousLimits = HeadLimits(headerSize: 65536, headerFields: 200)
 
 /// Parses a request alone in guarded memory.
-func requestOutcome(_ content: [UInt8], limits: HeadLimits = generousLimits) -> HeadOutcome {
+func requestOutcome(_ content: [UInt8], limits: HeadLimits = generousLimits) -> HeadParseResult {
     let guarded = GuardedBytes(content)
     return withExtendedLifetime(guarded) { HeadParser().parseRequest(guarded.bytes, limits: limits) }
 }
 
 /// Parses a request alone in guarded memory.
-func requestOutcome(_ content: String, limits: HeadLimits = generousLimits) -> HeadOutcome {
+func requestOutcome(_ content: String, limits: HeadLimits = generousLimits) -> HeadParseResult {
     requestOutcome(latin1(content), limits: limits)
 }
 
 /// Parses a response alone in guarded memory.
-func responseOutcome(_ content: [UInt8], to method: Method = .get, limits: HeadLimits = generousLimits) -> HeadOutcome {
+func responseOutcome(_ content: [UInt8], to method: Method = .get, limits: HeadLimits = generousLimits) -> HeadParseResult {
     let guarded = GuardedBytes(content)
     return withExtendedLifetime(guarded) {
         HeadParser().parseResponse(guarded.bytes, limits: limits, requestMethod: method)
@@ -24,7 +24,7 @@ func responseOutcome(_ content: [UInt8], to method: Method = .get, limits: HeadL
 }
 
 /// Parses a response alone in guarded memory.
-func responseOutcome(_ content: String, to method: Method = .get, limits: HeadLimits = generousLimits) -> HeadOutcome {
+func responseOutcome(_ content: String, to method: Method = .get, limits: HeadLimits = generousLimits) -> HeadParseResult {
     responseOutcome(latin1(content), to: method, limits: limits)
 }
 
@@ -54,7 +54,7 @@ final class ParsedHead {
     }
 
     /// Calls a closure with the parser and the head's bytes.
-    func ask<Answer>(_ question: (HeadParser, UnsafeRawBufferPointer) -> Answer) -> Answer {
+    func ask<Result>(_ question: (HeadParser, UnsafeRawBufferPointer) -> Result) -> Result {
         withExtendedLifetime(guarded) { question(parser, guarded.bytes) }
     }
 
@@ -77,7 +77,7 @@ final class ParsedHead {
         closeUpstream: Bool = false,
         isPeerTrusted: Bool = false,
         asksForCertificates: Bool = false,
-        trust: FieldTrust = [],
+        trust: TrustedForwardingHeaders = [],
         peer: String? = nil,
         cookie: CookieEdit = .none,
         ownCookie: String = "",
@@ -106,9 +106,9 @@ final class ParsedHead {
         rewrite.peerAddress = parts[1].bytes
         if !sender.trust.isEmpty {
             let nobody = AddressSet()
-            let told = ForwardedClient.client(parser, in: guarded.bytes, peer: sender, trusted: nobody)
+            let told = ForwardedClientResolver.client(parser, in: guarded.bytes, peer: sender, trusted: nobody)
             rewrite.client.forwardedPort = told.forwardedPort
-            if let host = ForwardedClient.host(parser, in: guarded.bytes, trusted: nobody) {
+            if let host = ForwardedClientResolver.host(parser, in: guarded.bytes, trusted: nobody) {
                 rewrite.forwardedHost = host
             }
         }
@@ -116,7 +116,7 @@ final class ParsedHead {
         if !ownCookie.isEmpty { rewrite.ownCookie = parts[7].bytes }
         rewrite.changes = changes
         rewrite.dropsExpect = dropsExpect
-        rewrite.loopMark = isMarked ? LoopMark(place: parts[5].bytes, pool: parts[6].bytes) : nil
+        rewrite.loopMark = isMarked ? CDNLoopToken(place: parts[5].bytes, pool: parts[6].bytes) : nil
         rewrite.maxForwards = maxForwards
         return withExtendedLifetime(parts) {
             written(atMost: parser.requestRewriteBound(rewrite)) {
@@ -128,8 +128,8 @@ final class ParsedHead {
     /// The response as a client gets it, written into memory that has exactly the computed size.
     func rewrittenResponse(
         framing: DownstreamFraming = .asIs,
-        connection: DownstreamConnection = .none,
-        changes: HeadChanges? = nil
+        connection: DownstreamConnectionHeader = .none,
+        changes: HeaderEdits? = nil
     ) -> [UInt8] {
         written(atMost: parser.responseRewriteBound(changes: changes)) {
             parser.writeResponse(
@@ -143,7 +143,7 @@ final class ParsedHead {
     }
 
     /// The rewritten response with the proxy's Strict-Transport-Security.
-    func rewrittenResponse(strictTransport: String, changes: HeadChanges? = nil) -> [UInt8] {
+    func rewrittenResponse(strictTransport: String, changes: HeaderEdits? = nil) -> [UInt8] {
         let value = GuardedBytes(latin1(strictTransport))
         return withExtendedLifetime(value) {
             written(atMost: parser.responseRewriteBound(changes: changes, strictTransport: value.bytes)) {

@@ -3,7 +3,7 @@ import TestSupport
 import Testing
 
 @Suite("Paths, against references")
-struct PathTrials {
+struct PathFuzzTests {
     private static let pieces = [
         "/", "/", "/", "a", "b", ".", "..", "/../", "/./", "//", "%2e", "%2E%2e", "%2f", "%5C", "\\", ";", ";x=1", "%",
         "%4", "%61",

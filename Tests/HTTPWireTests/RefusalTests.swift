@@ -2,7 +2,7 @@ import HTTPWire
 import Testing
 
 @Suite("Rejection of malformed heads")
-struct RefusalTests {
+struct HeadRejectionTests {
     @Test("a malformed or ambiguous request is rejected with the specific error", arguments: MalformedRequests.all)
     func malformedRequest(_ head: MalformedHead) {
         #expect(requestOutcome(head.content) == .failed(head.error))
@@ -27,12 +27,12 @@ struct RefusalTests {
 
     @Test("every error names its status")
     func statuses() {
-        let others: [HeadError: Int] = [
+        let others: [HeadParseError: Int] = [
             .headTooLarge: 431, .targetTooLong: 414, .tooManyFields: 431, .connectUnsupported: 501,
             .transferCodingUnsupported: 501,
             .versionUnsupported: 505,
         ]
-        for error in HeadError.allCases { #expect(error.status == others[error] ?? 400) }
+        for error in HeadParseError.allCases { #expect(error.status == others[error] ?? 400) }
     }
 
     @Test("a bare line feed is rejected before the head is whole")

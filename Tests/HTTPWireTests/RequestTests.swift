@@ -144,7 +144,7 @@ struct RequestTests {
             }
         }
         // Three cases have no fixed name.
-        #expect(knownNames.count == KnownField.allCases.count - 3)
+        #expect(knownNames.count == KnownHeader.allCases.count - 3)
         for name in [
             "X-Forwarded-By", "x-forwarded-ports", "X-FORWARDED-PREFIXES", "X-Forwarded-Client-Cart", "X-Forwarded-X",
         ] {
@@ -163,13 +163,13 @@ struct RequestTests {
     }
 
     /// The expected classification of a name that is not in the list.
-    private func unknown(_ name: String) -> KnownField {
+    private func unknown(_ name: String) -> KnownHeader {
         let folded = name.lowercased().replacing(".", with: "-")
         guard name.count > 12 && folded.hasPrefix("x-forwarded-") || folded == "x-real-ip" else { return .other }
         return name.contains(".") ? .xForwardedUnderscored : .xForwardedOther
     }
 
-    private func classified(_ name: String) throws -> KnownField {
+    private func classified(_ name: String) throws -> KnownHeader {
         let head = try #require(ParsedHead(response: "HTTP/1.1 200 OK\r\n\(name): \(validValue(name))\r\n\r\n"))
         return head.parser.field(0).known
     }
@@ -181,7 +181,7 @@ struct RequestTests {
         }
     }
 
-    private let knownNames: [(String, KnownField)] = [
+    private let knownNames: [(String, KnownHeader)] = [
         ("Host", .host), ("Content-Length", .contentLength), ("Transfer-Encoding", .transferEncoding),
         ("Connection", .connection), ("Keep-Alive", .keepAlive), ("Proxy-Connection", .proxyConnection), ("TE", .te),
         ("Upgrade", .upgrade), ("Expect", .expect), ("Trailer", .trailer), ("Via", .via),

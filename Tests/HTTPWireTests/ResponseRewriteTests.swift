@@ -7,7 +7,7 @@ struct ResponseRewriteTests {
         _ response: String,
         to method: Method = .get,
         _ framing: DownstreamFraming = .asIs,
-        _ connection: DownstreamConnection = .none
+        _ connection: DownstreamConnectionHeader = .none
     ) throws -> String {
         let head = try #require(ParsedHead(response: response, to: method))
         return text(head.rewrittenResponse(framing: framing, connection: connection))

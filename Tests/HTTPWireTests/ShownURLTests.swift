@@ -2,7 +2,7 @@ import HTTPWire
 import TestSupport
 import Testing
 
-@Suite("URL redaction") struct ShownURLTests {
+@Suite("URL redaction") struct URLRedactorTests {
     @Test(arguments: [
         ("/cb?code=SplxlOBeZQQYbYS6WxSbIA", "/cb?code=REDACTED"), ("/cb?code=x&state=y", "/cb?code=REDACTED&state=y"),
         ("/cb?state=y&code=x#a", "/cb?state=y&code=REDACTED#a"),
@@ -24,7 +24,7 @@ import Testing
         ("https://a.example/x?token=y", "https://a.example/x?token=REDACTED"),
         ("/a#access_token=x&b=c", "/a#access_token=REDACTED&b=c"), ("/a?b;token=x", "/a?b;token=REDACTED"),
     ])
-    func secrets(url: String, shown: String) { #expect(ShownURL.text(url) == shown) }
+    func secrets(url: String, shown: String) { #expect(URLRedactor.text(url) == shown) }
 
     @Test(
         "nested URLs are redacted too",
@@ -40,7 +40,7 @@ import Testing
             ("/in?next=/cb?code=x&state=y", "/in?next=/cb?code=REDACTED&state=y"),
         ]
     )
-    func nested(url: String, shown: String) { #expect(ShownURL.text(url) == shown) }
+    func nested(url: String, shown: String) { #expect(URLRedactor.text(url) == shown) }
 
     @Test(
         "other URLs are unchanged",
@@ -52,11 +52,11 @@ import Testing
             "/a?q=100%25&b=%zz%", "/a?%25%25=%2525", "/a?author=b&passage=c&sign=d",
         ]
     )
-    func others(url: String) { #expect(ShownURL.text(url) == url) }
+    func others(url: String) { #expect(URLRedactor.text(url) == url) }
 
     @Test func a_query_is_read_from_its_beginning() {
         var shown: [UInt8] = []
-        Array("token=x&b=c".utf8).withUnsafeBytes { ShownURL.pieces(ofQuery: $0) { shown += $0 } }
+        Array("token=x&b=c".utf8).withUnsafeBytes { URLRedactor.pieces(ofQuery: $0) { shown += $0 } }
         #expect(String(decoding: shown, as: UTF8.self) == "token=REDACTED&b=c")
     }
 
@@ -67,7 +67,7 @@ import Testing
         try await tryInputs(4_000) { maker in
             let (before, behind) = (maker.text(of: pieces, below: 8), maker.text(of: pieces, below: 8))
             let url = "/?\(before)&token=secret\(behind)"
-            try #require(!ShownURL.text(url).contains("secret"), "\(url)")
+            try #require(!URLRedactor.text(url).contains("secret"), "\(url)")
         }
     }
 }

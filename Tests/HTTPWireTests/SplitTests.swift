@@ -48,7 +48,7 @@ struct SplitTests {
         let content = latin1(head)
         let guarded = GuardedBytes(content)
         for step in 1...7 {
-            var progress = HeadProgress()
+            var progress = HeadScanProgress()
             var parses = 0
             var length = 0
             var isWhole = false
@@ -72,7 +72,7 @@ struct SplitTests {
     func progressStops() {
         let guarded = GuardedBytes(latin1("GET / HTTP/1.1\r\nX: y\nZ"))
         func asks(_ first: Int, _ second: Int, _ limits: HeadLimits) -> Bool {
-            var progress = HeadProgress()
+            var progress = HeadScanProgress()
             _ = progress.mayBeComplete(UnsafeRawBufferPointer(rebasing: guarded.bytes[..<first]), limits: limits)
             return progress.mayBeComplete(UnsafeRawBufferPointer(rebasing: guarded.bytes[..<second]), limits: limits)
         }
@@ -86,7 +86,7 @@ struct SplitTests {
         let empty = UnsafeRawBufferPointer(start: nil, count: 0)
         #expect(HeadParser().parseRequest(empty, limits: generousLimits) == .incomplete)
         #expect(HeadParser().parseResponse(empty, limits: generousLimits, requestMethod: .get) == .incomplete)
-        var progress = HeadProgress()
+        var progress = HeadScanProgress()
         let asks = progress.mayBeComplete(empty, limits: generousLimits)
         #expect(!asks)
     }

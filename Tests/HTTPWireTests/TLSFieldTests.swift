@@ -2,7 +2,7 @@ import HTTPWire
 import Testing
 
 @Suite("TLS-related headers")
-struct TLSFieldTests {
+struct TLSHeaderTests {
     private func rewritten(
         _ fields: String,
         isPeerTrusted: Bool = false,
@@ -54,9 +54,9 @@ struct TLSFieldTests {
 
     @Test("a route may override the certificate header", arguments: [false, true])
     func changed(isPeerTrusted: Bool) throws {
-        let set = HeadChanges(dropped: ["x-forwarded-client-cert"], lines: [("x-forwarded-client-cert", "none")])
-        let other = HeadChanges(dropped: ["x-other"], lines: [])
-        func seen(_ fields: HeadChanges) throws -> [Substring] {
+        let set = HeaderEdits(dropped: ["x-forwarded-client-cert"], lines: [("x-forwarded-client-cert", "none")])
+        let other = HeaderEdits(dropped: ["x-other"], lines: [])
+        func seen(_ fields: HeaderEdits) throws -> [Substring] {
             let changes = RequestChanges(fields: fields, host: nil, path: nil)
             return try rewritten(
                 "X-Forwarded-Client-Cert: Hash=1\r\n",
@@ -95,7 +95,7 @@ struct TLSFieldTests {
                 + "Strict-Transport-Security: max-age=60; preload\r\nConnection: close\r\n\r\n"
         )
         #expect(text(parsed.rewrittenResponse()) == head + "\r\n")
-        let changes = HeadChanges(dropped: ["a"], lines: [("b", "2")])
+        let changes = HeaderEdits(dropped: ["a"], lines: [("b", "2")])
         #expect(
             text(parsed.rewrittenResponse(strictTransport: "max-age=60", changes: changes))
                 == "HTTP/1.1 200 OK\r\nContent-Length: 0\r\nb: 2\r\n"
@@ -105,9 +105,9 @@ struct TLSFieldTests {
 
     @Test("edits report whether they modify Strict-Transport-Security")
     func concernsStrictTransport() {
-        #expect(HeadChanges(dropped: ["STRICT-transport-security"], lines: []).concernStrictTransport)
-        #expect(HeadChanges(dropped: [], lines: [("Strict-Transport-Security", "x")]).concernStrictTransport)
-        #expect(!HeadChanges(dropped: ["a"], lines: [("strict-transport", "x")]).concernStrictTransport)
+        #expect(HeaderEdits(dropped: ["STRICT-transport-security"], lines: []).concernStrictTransport)
+        #expect(HeaderEdits(dropped: [], lines: [("Strict-Transport-Security", "x")]).concernStrictTransport)
+        #expect(!HeaderEdits(dropped: ["a"], lines: [("strict-transport", "x")]).concernStrictTransport)
     }
 
     @Test(

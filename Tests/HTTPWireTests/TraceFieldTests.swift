@@ -2,7 +2,7 @@ import HTTPWire
 import Testing
 
 @Suite("Trace context headers")
-struct TraceFieldTests {
+struct TraceHeaderTests {
     private let context = GuardedBytes(latin1("00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"))
 
     /// The rewritten request, in a buffer of exactly the computed bound.
@@ -40,7 +40,7 @@ struct TraceFieldTests {
 
     @Test("a route that removes traceparent takes precedence")
     func removed() throws {
-        let fields = HeadChanges(dropped: ["traceparent"], lines: [])
+        let fields = HeaderEdits(dropped: ["traceparent"], lines: [])
         let changes = RequestChanges(fields: fields, host: nil, path: nil, prefix: "")
         #expect(try !written("traceparent: x\r\n", changes: changes).contains("traceparent"))
     }

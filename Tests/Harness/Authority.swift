@@ -1,14 +1,14 @@
 import Glibc
 
 /// A test CA backed by the openssl command.
-struct Authority {
+struct OpenSSLTestCA {
     let directory: PrivateDirectory
     /// The path of the CA certificate.
     let certificate: String
     private let key: String
 
     /// Creates a root CA, or an intermediate signed by `parent`.
-    init(_ name: String = "Test Authority", under parent: Authority? = nil) throws {
+    init(_ name: String = "Test Authority", under parent: OpenSSLTestCA? = nil) throws {
         self.directory = try PrivateDirectory()
         self.certificate = "\(self.directory.path)/ca.pem"
         self.key = "\(self.directory.path)/ca.key"
@@ -31,7 +31,7 @@ struct Authority {
             self.certificate,
         ]
         let above = parent.map { ["-CA", $0.certificate, "-CAkey", $0.key] } ?? []
-        let made = try Peer(words: words + above).end()
+        let made = try ExternalProgram(words: words + above).end()
         guard made.status == 0 else { throw WireError.malformed(made.text) }
     }
 
@@ -81,7 +81,7 @@ struct Authority {
             "-out",
             "\(issued.certificate).new",
         ]
-        let made = try Peer(words: words + ["-newkey"] + key + alternatives).end()
+        let made = try ExternalProgram(words: words + ["-newkey"] + key + alternatives).end()
         guard made.status == 0 else { throw WireError.malformed(made.text) }
         // Replaced in one step, so that no reader sees an incomplete file.
         rename("\(issued.key).new", issued.key)
@@ -115,7 +115,7 @@ struct Authority {
             openssl ca -batch -notext -config \(configuration) -cert \(self.certificate) -keyfile \(self.key) \
                 -in \(base).csr -out \(base).pem -enddate $(date -u -d '+\(seconds) seconds' +%Y%m%d%H%M%SZ)
             """
-        let made = try Peer("sh", "-c", script).end()
+        let made = try ExternalProgram("sh", "-c", script).end()
         guard made.status == 0 else { throw WireError.malformed(made.text) }
         return Issued(certificate: "\(base).pem", key: "\(base).key")
     }
@@ -131,7 +131,7 @@ struct Authority {
         let command = "openssl ca -config \(configuration) -cert \(self.certificate) -keyfile \(self.key)"
         let commands = revoked.map { "\(command) -revoke \($0.certificate)" }
         let last = "\(command) -gencrl -crlsec \(seconds) -out \(base).new"
-        let made = try Peer("sh", "-c", (["set -e"] + commands + [last]).joined(separator: "\n")).end()
+        let made = try ExternalProgram("sh", "-c", (["set -e"] + commands + [last]).joined(separator: "\n")).end()
         guard made.status == 0 else { throw WireError.malformed(made.text) }
         rename("\(base).new", "\(base).pem")
         return "\(base).pem"

@@ -62,7 +62,7 @@ final class Backend: Sendable {
     }
 
     /// A keep-alive backend that sends the same response to every request.
-    static func answering(_ answer: String = Answer.ok(), at endpoint: Endpoint = .ip("127.0.0.1", port: 0)) throws
+    static func answering(_ answer: String = RawResponse.ok(), at endpoint: Endpoint = .ip("127.0.0.1", port: 0)) throws
         -> Backend
     {
         try Backend(at: endpoint) { connection in

@@ -46,7 +46,7 @@ enum Request {
 }
 
 /// Builds raw HTTP responses.
-enum Answer {
+enum RawResponse {
     /// The head of a response with a chunked body.
     static let chunked = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n"
 

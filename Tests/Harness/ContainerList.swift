@@ -2,7 +2,7 @@
 @testable import Discovery
 
 /// A fake Docker source whose containers contribute configuration fragments.
-final class ContainerList: Sendable {
+final class FakeContainerSource: Sendable {
     private struct State {
         var containers = SourceState()
         var listeners: [AsyncStream<SourceState>.Continuation] = []
@@ -21,13 +21,13 @@ final class ContainerList: Sendable {
     /// Replaces all containers and notifies the node.
     func set(_ containers: KeyValuePairs<String, String>) throws {
         let parts = try containers.enumerated().map { index, container in
-            guard let tree = YAMLReader.tree(of: container.value, report: FaultReport(file: "")) else {
+            guard let tree = YAMLReader.tree(of: container.value, report: ValidationReport(file: "")) else {
                 throw WireError.malformed(container.value)
             }
-            return ConfigurationPart(origin: "container \(container.key)", created: index, tree: tree)
+            return ConfigurationFragment(origin: "container \(container.key)", created: index, tree: tree)
         }
         state.update { state in
-            state.containers.parts = PartTable(parts)
+            state.containers.parts = FragmentTable(parts)
             for listener in state.listeners { listener.yield(state.containers) }
         }
     }

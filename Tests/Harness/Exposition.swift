@@ -1,5 +1,5 @@
 /// Parses the Prometheus text format as strictly as Prometheus does.
-struct Exposition {
+struct ParsedMetrics {
     /// One metric.
     struct Family {
         var type = ""
@@ -8,7 +8,7 @@ struct Exposition {
     }
 
     /// A violation of the format.
-    struct Fault: Error {
+    struct FormatError: Error {
         var line: String
         var reason: String
     }
@@ -17,33 +17,33 @@ struct Exposition {
     private(set) var families: [String: Family] = [:]
 
     init(_ text: String) throws {
-        guard text.hasSuffix("\n") else { throw Fault(line: "", reason: "missing final newline") }
+        guard text.hasSuffix("\n") else { throw FormatError(line: "", reason: "missing final newline") }
         var current = ""
         var helped = ""
         for line in text.split(separator: "\n") {
             let words = line.split(separator: " ", maxSplits: 3).map(String.init)
             if line.hasPrefix("# HELP ") {
-                guard words.count == 4 else { throw Fault(line: String(line), reason: "no help") }
+                guard words.count == 4 else { throw FormatError(line: String(line), reason: "no help") }
                 helped = words[2]
             } else if line.hasPrefix("# TYPE ") {
                 guard words.count == 4, ["counter", "gauge", "histogram"].contains(words[3]), words[2] == helped,
                     self.families[words[2]] == nil, words[3] != "counter" || words[2].hasSuffix("_total")
-                else { throw Fault(line: String(line), reason: "invalid, duplicate or unexpected TYPE") }
+                else { throw FormatError(line: String(line), reason: "invalid, duplicate or unexpected TYPE") }
                 current = words[2]
                 self.families[current] = Family(type: words[3])
             } else {
                 guard let space = line.lastIndex(of: " "), let value = Double(line[line.index(after: space)...]) else {
-                    throw Fault(line: String(line), reason: "no value")
+                    throw FormatError(line: String(line), reason: "no value")
                 }
                 let series = String(line[..<space])
                 let name = String(series.prefix { $0 != "{" })
                 let isHistogram = self.families[current]?.type == "histogram"
                 let suffixes = isHistogram ? ["_bucket", "_sum", "_count"] : [""]
                 guard suffixes.contains(where: { name == current + $0 }) else {
-                    throw Fault(line: String(line), reason: "sample of an undeclared metric")
+                    throw FormatError(line: String(line), reason: "sample of an undeclared metric")
                 }
                 guard self.families[current]?.samples.updateValue(value, forKey: series) == nil else {
-                    throw Fault(line: String(line), reason: "duplicate series")
+                    throw FormatError(line: String(line), reason: "duplicate series")
                 }
             }
         }

@@ -2,11 +2,11 @@ import ApusConfiguration
 import TestSupport
 
 /// The parts of a message received on one stream.
-struct FramedAnswer {
-    var interim: [Fields] = []
-    var fields: Fields?
+struct ReceivedHTTP2Message {
+    var interim: [TestHeaderList] = []
+    var fields: TestHeaderList?
     var body: [UInt8] = []
-    var trailers: Fields?
+    var trailers: TestHeaderList?
     /// The code that the stream was reset with.
     var reset: Int?
     /// Whether the stream has ended, and whether it ended with its first header section.
@@ -22,17 +22,17 @@ struct FramedAnswer {
 /// An HTTP/2 client or backend that sends raw frames.
 ///
 /// Not thread-safe.
-final class FrameClient {
+final class RawHTTP2Peer {
     static let preface = Array("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".utf8)
 
     let stream: ByteStream
-    private let decoder = FieldDecoder()
+    private let decoder = TestHPACKDecoder()
     /// The names of all headers received as never-indexed.
     var secretNames: [String] { self.decoder.secretNames }
     /// The header block fragments received so far.
     private var block: [UInt8] = []
     private var isLastSection = false
-    private var answers: [Int: FramedAnswer] = [:]
+    private var answers: [Int: ReceivedHTTP2Message] = [:]
     private var nextStream = 1
     /// The GOAWAY frames received.
     private(set) var goAways: [(last: Int, code: Int)] = []
@@ -90,8 +90,8 @@ final class FrameClient {
     func send(_ frames: Frame...) throws { try self.stream.send(frames.flatMap(\.bytes)) }
 
     /// The request pseudo-headers, followed by `more`.
-    static func request(_ method: String = "GET", _ path: String = "/", _ more: (String, String)...) -> Fields {
-        var fields = Fields([
+    static func request(_ method: String = "GET", _ path: String = "/", _ more: (String, String)...) -> TestHeaderList {
+        var fields = TestHeaderList([
             (":method", method), (":scheme", "http"), (":authority", "a.example"), (":path", path),
         ])
         for (name, value) in more { fields.add(name: name, value: value) }
@@ -100,7 +100,7 @@ final class FrameClient {
 
     /// Sends a header section, in as many frames as it takes, on a new stream unless one is given.
     @discardableResult
-    func begin(_ fields: Fields, stream: Int? = nil, isLast: Bool = true) throws -> Int {
+    func begin(_ fields: TestHeaderList, stream: Int? = nil, isLast: Bool = true) throws -> Int {
         let id = stream ?? self.nextStream
         if stream == nil { self.nextStream += 2 }
         var rest = fields.block[...]
@@ -163,21 +163,21 @@ final class FrameClient {
     }
 
     /// Sends a request and reads its response.
-    func exchange(_ fields: Fields) throws -> FramedAnswer { try self.answer(on: self.begin(fields)) }
+    func exchange(_ fields: TestHeaderList) throws -> ReceivedHTTP2Message { try self.answer(on: self.begin(fields)) }
 
     /// Reads until the stream ends or is reset, and returns its response.
-    func answer(on stream: Int) throws -> FramedAnswer {
+    func answer(on stream: Int) throws -> ReceivedHTTP2Message {
         try self.read { $0.answers[stream].map { $0.isComplete || $0.reset != nil } ?? false }
-        return self.answers[stream] ?? FramedAnswer()
+        return self.answers[stream] ?? ReceivedHTTP2Message()
     }
 
     /// The parts of a response that were received so far.
-    func partial(on stream: Int) -> FramedAnswer { self.answers[stream] ?? FramedAnswer() }
+    func partial(on stream: Int) -> ReceivedHTTP2Message { self.answers[stream] ?? ReceivedHTTP2Message() }
 
     /// Reads frames until the condition holds.
     ///
     /// Throws if the connection closes first.
-    func read(until isDone: (FrameClient) -> Bool) throws {
+    func read(until isDone: (RawHTTP2Peer) -> Bool) throws {
         while !isDone(self) {
             guard try self.readFrame() else { throw WireError.truncated }
         }
@@ -207,9 +207,9 @@ final class FrameClient {
         case Frame.Kind.headers, Frame.Kind.continuation: try self.takeSection(frame)
         case Frame.Kind.data:
             self.dataFrames += 1
-            self.answers[frame.stream, default: FramedAnswer()].body += frame.payload
+            self.answers[frame.stream, default: ReceivedHTTP2Message()].body += frame.payload
             if frame.isLast { self.answers[frame.stream]?.isComplete = true }
-        case Frame.Kind.reset: self.answers[frame.stream, default: FramedAnswer()].reset = frame.number()
+        case Frame.Kind.reset: self.answers[frame.stream, default: ReceivedHTTP2Message()].reset = frame.number()
         case Frame.Kind.settings where !frame.isLast:
             for index in stride(from: 0, to: frame.payload.count, by: 6) {
                 let key = Int(frame.payload[index]) << 8 | Int(frame.payload[index + 1])
@@ -232,7 +232,7 @@ final class FrameClient {
         let fields = try self.decoder.decode(self.block)
         self.block = []
         let isLast = self.isLastSection
-        var answer = self.answers[frame.stream] ?? FramedAnswer()
+        var answer = self.answers[frame.stream] ?? ReceivedHTTP2Message()
         if answer.fields != nil {
             answer.trailers = fields
         } else if fields.first(name: ":status")?.hasPrefix("1") == true {

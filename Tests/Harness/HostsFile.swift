@@ -23,13 +23,13 @@ final class HostsFile: NameLookup {
     private var isSilent: Bool { lines.now.contains(["SILENT"]) }
 
     /// The addresses of a host in the order of the lines.
-    func addresses(of name: String) async -> NameAnswer<ScopedAddress> {
+    func addresses(of name: String) async -> DiscoveryResult<ScopedAddress> {
         if isSilent { return .failed(reason: "no answer") }
         let found = lines.now.filter { $0.dropFirst().contains(name) }.compactMap { ScopedAddress($0[0]) }
         return found.isEmpty ? .none(reason: "no line", lifetime: .zero) : .found(found, lifetime: .zero)
     }
 
-    func services(of name: String) async -> NameAnswer<ServiceRecord> {
+    func services(of name: String) async -> DiscoveryResult<ServiceRecord> {
         if isSilent { return .failed(reason: "no answer") }
         let found = lines.now.filter { $0.count == 6 && $0[0] == "SRV" && $0[1] == name }.map { line in
             ServiceRecord(

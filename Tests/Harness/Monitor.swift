@@ -55,7 +55,7 @@ final class Monitor<Value: Sendable>: @unchecked Sendable {
 }
 
 /// Blocks threads until it is opened.
-final class Gate: Sendable {
+final class ThreadLatch: Sendable {
     private let isOpen = Monitor(false)
 
     func open() { isOpen.update { $0 = true } }

@@ -3,7 +3,7 @@ import Glibc
 /// An external program, such as curl or openssl, run as a client or server.
 ///
 /// Its stdin and stdout share one socket, so it can be used like any other stream.
-final class Peer: Sendable {
+final class ExternalProgram: Sendable {
     /// The program's input and output.
     let stream: ByteStream
     private let process: pid_t

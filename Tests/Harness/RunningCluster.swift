@@ -77,7 +77,7 @@ func withCluster<Value>(
 ) async throws -> Value {
     defer { for backend in backends { backend.stop() } }
     let cluster = try RunningCluster(pools: pools, listener: listener)
-    await Turnstile.nodes.enter()
+    await TestNodeSemaphore.nodes.enter()
     let result: Result<Value, any Error> = await withTaskExecutorPreference(ThreadExecutor.shared) {
         let result: Result<Value, any Error>
         do {
@@ -88,7 +88,7 @@ func withCluster<Value>(
         await cluster.end()
         return result
     }
-    await Turnstile.nodes.leave()
+    await TestNodeSemaphore.nodes.leave()
     return try result.get()
 }
 

@@ -31,7 +31,7 @@ struct RunningNode: Sendable {
     ) throws {
         let warnings = Monitor<[String]>([])
         self.warnings = warnings
-        let logger = Logger(label: "test") { _ in WarningKeeper(warnings) }
+        let logger = Logger(label: "test") { _ in RecordingWarningHandler(warnings) }
         let file = Monitor<Configuration?>(configuration)
         self.file = file
         let hasReadAside = Monitor<Bool?>(nil)
@@ -42,10 +42,10 @@ struct RunningNode: Sendable {
             logger: logger,
             lookingUp: hosts,
             watching: containers,
-            reading: { () throws(BadConfiguration) in
+            reading: { () throws(InvalidConfigurationError) in
                 let isTask = withUnsafeCurrentTask { $0 != nil }
                 hasReadAside.update { $0 = !isTask && MultiThreadedEventLoopGroup.currentEventLoop == nil }
-                guard let configuration = file.now else { throw BadConfiguration(["test.yaml:1:1: error: bad"]) }
+                guard let configuration = file.now else { throw InvalidConfigurationError(["test.yaml:1:1: error: bad"]) }
                 return configuration
             }
         )
@@ -229,15 +229,15 @@ func serve<Result>(
 ) async throws -> Result {
     defer { for backend in backends { backend.stop() } }
     let configuration = try configuration(yaml)
-    await Turnstile.nodes.enter()
+    await TestNodeSemaphore.nodes.enter()
     do {
         let result = try await withTaskExecutorPreference(ThreadExecutor.shared) {
             try await run(configuration, hosts: hosts, containers: containers, body)
         }
-        await Turnstile.nodes.leave()
+        await TestNodeSemaphore.nodes.leave()
         return result
     } catch {
-        await Turnstile.nodes.leave()
+        await TestNodeSemaphore.nodes.leave()
         throw error
     }
 }

@@ -2,16 +2,16 @@ import ApusConfiguration
 import Glibc
 
 /// An nginx TLS backend that responds with the connection number, SNI name and client certificate subject.
-struct SecureBackend {
+struct NginxTLSBackend {
     let address: String
     let port: Int
-    private let nginx: Peer
+    private let nginx: ExternalProgram
     private let directory: PrivateDirectory
 
     /// Starts nginx.
     ///
     /// `more` adds server directives, and `listen` adds parameters to the listen directive.
-    init(_ issued: Authority.Issued, _ more: String = "", listen words: String = "") throws {
+    init(_ issued: OpenSSLTestCA.Issued, _ more: String = "", listen words: String = "") throws {
         // The socket is created here, so that the kernel chooses the port and connections wait until nginx runs.
         let descriptor = try TestSocket.bind(.ip("127.0.0.1", port: 0))
         defer { close(descriptor) }
@@ -43,7 +43,7 @@ struct SecureBackend {
             }
             """
         )
-        nginx = try Peer(
+        nginx = try ExternalProgram(
             words: ["nginx", "-e", "\(directory.path)/error.log", "-c", configuration],
             inherited: descriptor,
             environment: ["NGINX=3;"]
@@ -54,6 +54,6 @@ struct SecureBackend {
         // After a SIGKILL of the master the worker would go on running.
         nginx.signal(SIGTERM)
         _ = try? nginx.end()
-        _ = try? Peer("rm", "-rf", directory.path).end()
+        _ = try? ExternalProgram("rm", "-rf", directory.path).end()
     }
 }

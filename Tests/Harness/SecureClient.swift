@@ -1,12 +1,12 @@
 import ApusConfiguration
 
 /// A TLS client backed by `openssl s_client`.
-struct SecureClient {
-    let peer: Peer
+struct OpenSSLClient {
+    let peer: ExternalProgram
 
     /// Connects; `more` goes to `openssl s_client`.
     init(_ port: Int, name: String = "a.example", _ more: [String] = []) throws {
-        peer = try Peer(
+        peer = try ExternalProgram(
             words: ["openssl", "s_client", "-quiet", "-connect", "127.0.0.1:\(port)", "-servername", name] + more,
             hearsErrors: false
         )
@@ -29,7 +29,7 @@ struct SecureClient {
     /// The openssl handshake report, with the certificate, version and session.
     static func report(_ port: Int, name: String? = "a.example", _ more: String...) throws -> String {
         let asked = name.map { ["-servername", $0] } ?? ["-noservername"]
-        let peer = try Peer(words: ["openssl", "s_client", "-connect", "127.0.0.1:\(port)"] + asked + more)
+        let peer = try ExternalProgram(words: ["openssl", "s_client", "-connect", "127.0.0.1:\(port)"] + asked + more)
         peer.stream.finish()
         return try peer.end().text
     }
@@ -43,8 +43,8 @@ struct SecureClient {
 }
 
 /// Runs curl with `--silent` and a timeout, trusting `ca`.
-func curl(_ authority: Authority, _ words: String...) throws -> (status: CInt, text: String) {
-    try Peer(
+func curl(_ authority: OpenSSLTestCA, _ words: String...) throws -> (status: CInt, text: String) {
+    try ExternalProgram(
         words: ["curl", "--silent", "--show-error", "--max-time", "20", "--cacert", authority.certificate] + words
     ).end()
 }

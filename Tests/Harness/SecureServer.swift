@@ -1,13 +1,13 @@
 /// An `openssl s_server` backend, for TLS features that nginx lacks.
-struct SecureServer {
+struct OpenSSLServer {
     let address: String
-    private let peer: Peer
+    private let peer: ExternalProgram
 
     /// Starts the server in a directory.
     ///
     /// `more` adds command-line arguments.
-    init(_ issued: Authority.Issued, in directory: PrivateDirectory, _ more: String) throws {
-        peer = try Peer(
+    init(_ issued: OpenSSLTestCA.Issued, in directory: PrivateDirectory, _ more: String) throws {
+        peer = try ExternalProgram(
             "sh",
             "-c",
             "cd \(directory.path) && exec openssl s_server -accept 127.0.0.1:0 "

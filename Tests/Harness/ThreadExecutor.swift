@@ -17,8 +17,8 @@ func startThread(_ body: @escaping @Sendable () -> Void) {
 }
 
 /// Limits how many nodes run concurrently, so that short timeouts stay meaningful on small machines.
-actor Turnstile {
-    static let nodes = Turnstile(places: 6)
+actor TestNodeSemaphore {
+    static let nodes = TestNodeSemaphore(places: 6)
 
     private var places: Int
     private var waiting: [CheckedContinuation<Void, Never>] = []

@@ -1,7 +1,7 @@
 import Logging
 
 /// Records the warnings and errors that a node logs.
-struct WarningKeeper: LogHandler {
+struct RecordingWarningHandler: LogHandler {
     let kept: Monitor<[String]>
     var metadata: Logger.Metadata = [:]
     var logLevel = Logger.Level.warning

@@ -54,7 +54,7 @@ struct WebSocket: Sendable {
     static func answer(to request: Message, _ fields: String = "") -> String {
         guard request["upgrade"]?.lowercased() == "websocket", request["connection"]?.lowercased() == "upgrade",
             let key = request["sec-websocket-key"]
-        else { return Answer.status("426 Upgrade Required", "", "Upgrade: websocket\r\nConnection: upgrade") }
+        else { return RawResponse.status("426 Upgrade Required", "", "Upgrade: websocket\r\nConnection: upgrade") }
         let accepted = "Sec-WebSocket-Accept: \(accept(key))\r\n\(fields)"
         return "HTTP/1.1 101 Switching Protocols\r\nupgrade: websocket\r\nconnection: upgrade\r\n\(accepted)\r\n"
     }

@@ -3,14 +3,14 @@ import Testing
 
 /// How node `a` adopts an earlier slow start when its local check completes before any peer report.
 @Suite struct AdoptedStartTests {
-    private func verdict(checkers: [String]) -> ClusterVerdict {
-        let timing = ClusterVerdict.Timing(interval: .seconds(5), timeout: .seconds(1))
-        var verdict = ClusterVerdict(own: "a", timing: timing, now: .zero)
+    private func verdict(checkers: [String]) -> ClusterHealthState {
+        let timing = ClusterHealthState.Timing(interval: .seconds(5), timeout: .seconds(1))
+        var verdict = ClusterHealthState(own: "a", timing: timing, now: .zero)
         _ = verdict.assigned(to: checkers, now: .zero)
         return verdict
     }
 
-    private func up(for seconds: Int?) -> ClusterVerdict.Observation {
+    private func up(for seconds: Int?) -> ClusterHealthState.Observation {
         .init(isUp: true, streak: 1, age: .zero, upFor: seconds.map { .seconds($0) })
     }
 

@@ -6,12 +6,12 @@ import Testing
 ///
 /// Reports are then fresh for 14 s, the report timeout is 3 s, down backends are rechecked every 50 s, and the grace
 /// period after a successful request is 1 s.
-@Suite struct ClusterVerdictTests {
-    private static let timing = ClusterVerdict.Timing(interval: .seconds(5), timeout: .seconds(1))
+@Suite struct ClusterHealthStateTests {
+    private static let timing = ClusterHealthState.Timing(interval: .seconds(5), timeout: .seconds(1))
 
-    private let up = ClusterVerdict.Observation(isUp: true, streak: 1, age: .zero)
-    private let down = ClusterVerdict.Observation(isUp: false, streak: 1, age: .zero)
-    private let hasJustFailed = ClusterVerdict.Observation(isUp: true, streak: 0, age: .zero)
+    private let up = ClusterHealthState.Observation(isUp: true, streak: 1, age: .zero)
+    private let down = ClusterHealthState.Observation(isUp: false, streak: 1, age: .zero)
+    private let hasJustFailed = ClusterHealthState.Observation(isUp: true, streak: 0, age: .zero)
     private let reached = CheckHistory(state: .up, healthyThreshold: 1, unhealthyThreshold: 3)
     private let lost = CheckHistory(state: .down, healthyThreshold: 1, unhealthyThreshold: 3)
     private var failedOnce: CheckHistory {
@@ -21,14 +21,14 @@ import Testing
     }
 
     /// A node that has these checker candidates but no results yet.
-    private func begun(_ candidates: [String]) -> ClusterVerdict {
-        var verdict = ClusterVerdict(own: "a", timing: Self.timing, now: .zero)
+    private func begun(_ candidates: [String]) -> ClusterHealthState {
+        var verdict = ClusterHealthState(own: "a", timing: Self.timing, now: .zero)
         _ = verdict.assigned(to: candidates, now: .zero)
         return verdict
     }
 
     /// A node whose local check and checkers all report the backend up.
-    private func calm(_ candidates: [String] = ["b", "c", "d", "e", "f"]) -> ClusterVerdict {
+    private func calm(_ candidates: [String] = ["b", "c", "d", "e", "f"]) -> ClusterHealthState {
         var verdict = begun(candidates)
         for member in candidates.prefix(3) where member != "a" { _ = verdict.heard(from: member, up, now: .zero) }
         _ = verdict.checked(reached, now: .zero)
@@ -40,11 +40,11 @@ import Testing
         #expect(Self.timing.patience == .seconds(3))
         #expect(Self.timing.trust == .seconds(50))
         #expect(Self.timing.proof == .seconds(1))
-        #expect(ClusterVerdict.Timing(interval: .milliseconds(500), timeout: .seconds(1)).proof == .milliseconds(250))
+        #expect(ClusterHealthState.Timing(interval: .milliseconds(500), timeout: .seconds(1)).proof == .milliseconds(250))
     }
 
     @Test func a_node_alone_follows_its_own_checks() {
-        var verdict = ClusterVerdict(own: "a", timing: Self.timing, now: .zero)
+        var verdict = ClusterHealthState(own: "a", timing: Self.timing, now: .zero)
         #expect(verdict.state == .unchecked && !verdict.isChecking)
         #expect(verdict.assigned(to: ["a"], now: .zero) == .init(checks: .begin))
         #expect(verdict.checked(reached, now: .seconds(1)) == .init(verdict: .becameUp))
@@ -56,7 +56,7 @@ import Testing
     // MARK: When a node checks
 
     @Test func a_node_looks_once_for_itself_and_then_relies_on_the_checkers() {
-        var verdict = ClusterVerdict(own: "a", timing: Self.timing, now: .zero)
+        var verdict = ClusterHealthState(own: "a", timing: Self.timing, now: .zero)
         #expect(verdict.assigned(to: ["b", "c", "d"], now: .zero) == .init(checks: .begin))
         // A peer's report is enough for the initial state.
         #expect(verdict.heard(from: "b", up, now: .seconds(1)) == .init(verdict: .becameUp))
@@ -238,7 +238,7 @@ import Testing
     @Test func many_observers_do_not_push_checkers_out() {
         var verdict = calm()
         for number in 0..<1_000 { _ = verdict.heard(from: "x\(number)", down, now: .seconds(1)) }
-        #expect(verdict.records.count == ClusterVerdict.recordsMax)
+        #expect(verdict.records.count == ClusterHealthState.recordsMax)
         #expect(verdict.records.map(\.member).starts(with: ["b", "c", "d"]))
         #expect(verdict.assigned(to: ["a"], now: .seconds(1)).checks == .now)
         #expect(verdict.checked(reached, now: .seconds(2)) == .none)
@@ -251,13 +251,13 @@ import Testing
         #expect(verdict.ownObservation(now: .zero) == nil)
         _ = own.record(isSuccess: false)
         _ = verdict.checked(own, now: .seconds(1))
-        let told = ClusterVerdict.Observation(isUp: false, streak: 1, age: .seconds(1))
+        let told = ClusterHealthState.Observation(isUp: false, streak: 1, age: .seconds(1))
         #expect(verdict.ownObservation(now: .seconds(2)) == told)
         _ = own.record(isSuccess: true)
         _ = own.record(isSuccess: true)
         _ = verdict.checked(own, now: .seconds(6))
         _ = verdict.checked(own, now: .seconds(8))
-        let later = ClusterVerdict.Observation(isUp: true, streak: 2, age: .seconds(1), upFor: .seconds(3))
+        let later = ClusterHealthState.Observation(isUp: true, streak: 2, age: .seconds(1), upFor: .seconds(3))
         #expect(verdict.ownObservation(now: .seconds(9)) == later)
     }
 }

@@ -2,11 +2,11 @@ import Testing
 
 @testable import Health
 
-@Suite struct FaultyMembersTests {
+@Suite struct FaultyMemberDetectorTests {
     /// A backend's state at node `a`, with the given peer reports.
-    private func verdict(isUp: Bool, _ words: [String: Bool]) -> ClusterVerdict {
-        let timing = ClusterVerdict.Timing(interval: .seconds(5), timeout: .seconds(1))
-        var verdict = ClusterVerdict(own: "a", timing: timing, now: .zero)
+    private func verdict(isUp: Bool, _ words: [String: Bool]) -> ClusterHealthState {
+        let timing = ClusterHealthState.Timing(interval: .seconds(5), timeout: .seconds(1))
+        var verdict = ClusterHealthState(own: "a", timing: timing, now: .zero)
         _ = verdict.assigned(to: ["a"], now: .zero)
         _ = verdict.checked(
             CheckHistory(state: isUp ? .up : .down, healthyThreshold: 1, unhealthyThreshold: 1),
@@ -18,8 +18,8 @@ import Testing
         return verdict
     }
 
-    private func faulty(_ verdicts: ClusterVerdict...) -> Set<String> {
-        var members = FaultyMembers()
+    private func faulty(_ verdicts: ClusterHealthState...) -> Set<String> {
+        var members = FaultyMemberDetector()
         for verdict in verdicts { members.count(verdict) }
         return members.names
     }

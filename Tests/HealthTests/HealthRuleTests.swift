@@ -3,20 +3,20 @@ import Testing
 
 /// How local and peer results combine.
 @Suite struct HealthRuleTests {
-    private typealias Finding = HealthRule.Finding
+    private typealias CheckResult = HealthRule.CheckResult
 
-    private static let reaches = Finding(isUp: true, hasSucceeded: true)
-    private static let hasJustFailed = Finding(isUp: true, hasSucceeded: false)
-    private static let isCut = Finding(isUp: false, hasSucceeded: false)
-    private static let hasJustSucceeded = Finding(isUp: false, hasSucceeded: true)
+    private static let reaches = CheckResult(isUp: true, hasSucceeded: true)
+    private static let hasJustFailed = CheckResult(isUp: true, hasSucceeded: false)
+    private static let isCut = CheckResult(isUp: false, hasSucceeded: false)
+    private static let hasJustSucceeded = CheckResult(isUp: false, hasSucceeded: true)
     private static let all = [reaches, hasJustFailed, isCut, hasJustSucceeded]
     private static let states: [CheckHistory.State] = [.unchecked, .up, .down]
 
     private func state(
         _ before: CheckHistory.State,
-        own: Finding?,
+        own: CheckResult?,
         hasServed: Bool = false,
-        _ others: Finding...
+        _ others: CheckResult...
     ) -> CheckHistory.State {
         HealthRule.state(
             before: before,
@@ -28,7 +28,7 @@ import Testing
     }
 
     /// Combinations of results from up to three peers.
-    private static let words: [[Finding]] = {
+    private static let words: [[CheckResult]] = {
         let pairs = all.flatMap { first in all.map { [first, $0] } }
         return [[]] + all.map { [$0] } + pairs + pairs.flatMap { pair in all.map { pair + [$0] } }
     }()

@@ -4,7 +4,7 @@ import Testing
 
 /// A backend that only some members of a cluster know, since lists of backends may differ for a while.
 @Suite struct PartlyKnownBackendTests {
-    private static let timing = ClusterVerdict.Timing(interval: .seconds(5), timeout: .seconds(1))
+    private static let timing = ClusterHealthState.Timing(interval: .seconds(5), timeout: .seconds(1))
     private var reached: CheckHistory {
         var history = CheckHistory(healthyThreshold: 1, unhealthyThreshold: 3)
         _ = history.record(isSuccess: true)
@@ -13,7 +13,7 @@ import Testing
 
     /// How often each member that knows the backend checked it between 100 s and 200 s.
     private func checks(by knowing: [String], candidates: [String]) -> [Int] {
-        var verdicts = knowing.map { ClusterVerdict(own: $0, timing: Self.timing, isAdded: true, now: .zero) }
+        var verdicts = knowing.map { ClusterHealthState(own: $0, timing: Self.timing, isAdded: true, now: .zero) }
         var nextChecks = knowing.map { _ in 0 }
         var counts = knowing.map { _ in 0 }
         for index in verdicts.indices { _ = verdicts[index].assigned(to: candidates, now: .zero) }

@@ -16,7 +16,7 @@ struct SimulatedCluster {
 
     struct Node {
         var name: String
-        var verdict: ClusterVerdict
+        var verdict: ClusterHealthState
         var history: CheckHistory
         var nextCheck: Duration?
         var nextTelling = Duration.zero
@@ -27,10 +27,10 @@ struct SimulatedCluster {
         var checks = 0
     }
 
-    private struct News {
+    private struct Message {
         var from: String
         var to: Int
-        var observation: ClusterVerdict.Observation
+        var observation: ClusterHealthState.Observation
         var sentAt: Duration
         var arrivesAt: Duration
     }
@@ -41,18 +41,18 @@ struct SimulatedCluster {
     private(set) var now = Duration.zero
     /// All transitions so far, with their time and node.
     private(set) var log: [(time: Duration, node: String, transition: CheckHistory.Transition)] = []
-    private var news: [News] = []
+    private var news: [Message] = []
     private var random: SeededGenerator
     private let backend: UInt64
 
     init(count: Int, seed: UInt64) {
         random = SeededGenerator(state: seed)
         backend = random.next()
-        let timing = ClusterVerdict.Timing(interval: Self.interval, timeout: Self.timeout)
+        let timing = ClusterHealthState.Timing(interval: Self.interval, timeout: Self.timeout)
         nodes = (1...count).map {
             Node(
                 name: "lb-\($0)",
-                verdict: ClusterVerdict(own: "lb-\($0)", timing: timing, now: .zero),
+                verdict: ClusterHealthState(own: "lb-\($0)", timing: timing, now: .zero),
                 history: Self.history(.unchecked)
             )
         }
@@ -109,7 +109,7 @@ struct SimulatedCluster {
         if nodes[index].nextTelling <= now { tell(index) }
     }
 
-    private mutating func take(_ change: ClusterVerdict.Change, at index: Int) {
+    private mutating func take(_ change: ClusterHealthState.Change, at index: Int) {
         if change.verdict != .unchanged { log.append((now, nodes[index].name, change.verdict)) }
         switch change.checks {
         case .unchanged: break
@@ -134,7 +134,7 @@ struct SimulatedCluster {
         guard let observation = nodes[index].verdict.ownObservation(now: now) else { return }
         for other in nodes.indices where other != index && Double.random(in: 0..<1, using: &random) >= loss {
             let arrival = now + .milliseconds(Int.random(in: 0...200, using: &random))
-            let word = News(
+            let word = Message(
                 from: nodes[index].name,
                 to: other,
                 observation: observation,

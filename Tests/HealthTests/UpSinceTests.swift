@@ -3,18 +3,18 @@ import Testing
 
 /// When node `a` considers a backend to have come up.
 @Suite struct UpSinceTests {
-    private func verdict(checkers: [String], isAdded: Bool = false) -> ClusterVerdict {
-        let timing = ClusterVerdict.Timing(interval: .seconds(5), timeout: .seconds(1))
-        var verdict = ClusterVerdict(own: "a", timing: timing, isAdded: isAdded, now: .zero)
+    private func verdict(checkers: [String], isAdded: Bool = false) -> ClusterHealthState {
+        let timing = ClusterHealthState.Timing(interval: .seconds(5), timeout: .seconds(1))
+        var verdict = ClusterHealthState(own: "a", timing: timing, isAdded: isAdded, now: .zero)
         _ = verdict.assigned(to: checkers, now: .zero)
         return verdict
     }
 
-    private func up(for seconds: Int?) -> ClusterVerdict.Observation {
+    private func up(for seconds: Int?) -> ClusterHealthState.Observation {
         .init(isUp: true, streak: 1, age: .zero, upFor: seconds.map { .seconds($0) })
     }
 
-    private let down = ClusterVerdict.Observation(isUp: false, streak: 1, age: .zero)
+    private let down = ClusterHealthState.Observation(isUp: false, streak: 1, age: .zero)
 
     private func history(_ state: CheckHistory.State) -> CheckHistory {
         CheckHistory(state: state, healthyThreshold: 1, unhealthyThreshold: 3)

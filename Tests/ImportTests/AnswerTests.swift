@@ -3,7 +3,7 @@ import Testing
 
 @testable import Import
 
-@Suite("Imported response settings") struct AnswerTests {
+@Suite("Imported response settings") struct ResponseImportTests {
     private static let pages = ["/srv/404.html": "", "/srv/50x.html": "", "/errors/app/sorry.json": ""]
 
     @Test("resolves nginx error pages by location and hoists shared ones")

@@ -6,7 +6,7 @@ import Testing
 /// Checks that every directive marked "nothing to do" appears in a `*-unneeded*` file.
 ///
 /// `check-import.sh` runs those files against the original programs.
-@Suite("Coverage of unneeded directives") struct ClaimTests {
+@Suite("Coverage of unneeded directives") struct UnneededDirectiveTests {
     private static func text(of name: String) throws -> String {
         let root = (0..<3).reduce(URL(filePath: #filePath)) { url, _ in url.deletingLastPathComponent() }
         let text = try String(contentsOf: root.appending(path: "Integration/support/import/\(name)"), encoding: .utf8)
@@ -17,8 +17,8 @@ import Testing
     ///
     /// `neverUnneeded`: Argument-dependent rules that never resolve to `unneeded`.
     private func expectProof(
-        of entries: [String: Rule],
-        families: [(String, Rule)] = [],
+        of entries: [String: DirectiveRule],
+        families: [(String, DirectiveRule)] = [],
         by directives: [(name: String, words: [String])],
         claimless: Set<String> = [],
         sourceLocation: SourceLocation = #_sourceLocation
@@ -51,13 +51,13 @@ import Testing
         }
         let upstreams = all.filter { $0.name == "upstream" }.flatMap { $0.block ?? [] }
         expectProof(
-            of: NginxTable.rules,
-            families: NginxTable.families,
+            of: NginxDirectiveTable.rules,
+            families: NginxDirectiveTable.families,
             by: all.filter { !upstreams.contains($0) }.map { ($0.name, $0.arguments) },
             claimless: ["auth_jwt_type", "http2", "modsecurity"]
         )
         expectProof(
-            of: NginxTable.upstream,
+            of: NginxDirectiveTable.upstream,
             by: upstreams.map { ($0.name, $0.arguments) }
         )
     }
@@ -68,11 +68,11 @@ import Testing
             try HAProxySection.sections(of: Self.text(of: "haproxy-unneeded\(name).cfg"), file: "").flatMap(\.lines)
         }
         expectProof(
-            of: HAProxyTable.rules,
-            families: HAProxyTable.families,
+            of: HAProxyKeywordTable.rules,
+            families: HAProxyKeywordTable.families,
             by: lines.map { ($0.name, $0.arguments) }
         )
-        for (keyword, table) in [("server", HAProxyTable.server), ("bind", HAProxyTable.bind)] {
+        for (keyword, table) in [("server", HAProxyKeywordTable.server), ("bind", HAProxyKeywordTable.bind)] {
             let words = lines.filter { $0.name == keyword }.flatMap(\.arguments)
             let used = zip(words, words.dropFirst() + [""]).map { (name: $0, words: [$1]) }
             expectProof(of: table.mapValues(\.rule), by: used)
@@ -85,13 +85,13 @@ import Testing
         #expect(all.flatMap(\.remarks) == [])
         // Remarks name a field without its message, but a filter with its full prefix.
         func name(_ text: String) -> String { String(text.split(separator: ".").last ?? "") }
-        let claims = EnvoyTable.different.merging(EnvoyTable.filters) { first, _ in first }.compactMap { key, rule in
+        let claims = EnvoyFieldTable.different.merging(EnvoyFieldTable.filters) { first, _ in first }.compactMap { key, rule in
             switch rule {
             case .unneeded, .by: name(key)
             default: nil
             }
         }
-        let entries = EnvoyTable.unneeded.union(claims).map { ($0, Rule.unneeded("")) }
+        let entries = EnvoyFieldTable.unneeded.union(claims).map { ($0, DirectiveRule.unneeded("")) }
         expectProof(
             of: Dictionary(uniqueKeysWithValues: entries),
             by: all.flatMap(\.outcome.remarks).map { (name($0.directive), []) }

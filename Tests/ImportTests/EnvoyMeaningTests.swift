@@ -4,7 +4,7 @@ import Testing
 @testable import Import
 
 /// Imported Envoy settings keep their behavior.
-@Suite("Envoy semantics") struct EnvoyMeaningTests {
+@Suite("Envoy semantics") struct EnvoySemanticsTests {
     private static let files = ["/a.pem": "", "/a.key": "", "/ca.pem": ""]
 
     /// Imports one listener; each part is written in one line.
@@ -92,7 +92,7 @@ import Testing
         ]
     )
     func origins(expression: String, origins: String) {
-        #expect(OriginExpression.origins(of: expression).joined(separator: " ") == origins)
+        #expect(CORSOriginRegex.origins(of: expression).joined(separator: " ") == origins)
     }
 
     @Test("a CORS policy needs the CORS filter, and dropped origins are reported")
@@ -259,7 +259,7 @@ import Testing
 
     @Test("unneeded fields do not affect the output, and others are reported")
     func unneededFields() throws {
-        let names = EnvoyTable.unneeded.subtracting(["server_header_transformation"]).sorted()
+        let names = EnvoyFieldTable.unneeded.subtracting(["server_header_transformation"]).sorted()
         let plain = try imported(manager: names.map { "\($0): 7" }.joined(separator: "\n          "))
         #expect(try plain.yaml == imported().yaml)
         #expect(plain.remarks == [])

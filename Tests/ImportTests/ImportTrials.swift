@@ -5,7 +5,7 @@ import Testing
 @testable import Import
 
 /// Any input must yield a valid configuration, with unsupported directives reported.
-@Suite("Import fuzz tests") struct ImportTrials {
+@Suite("Import fuzz tests") struct ImportFuzzTests {
     private static let nginxPieces = [
         "server {", "location / {", "location ~ \\.x$ {", "location /a {", "location = /b {", "}", "}", "}",
         "upstream u {", "server 10.0.0.1:80;",
@@ -31,7 +31,7 @@ import Testing
         " http-request deny if {\n", "\\\n", "\"",
     ]
 
-    private func attempt(_ text: String, _ product: Product) throws {
+    private func attempt(_ text: String, _ product: SourceProduct) throws {
         let importer = Importer(surroundings: TestFiles(files: ["file": text]), checkRegex: { _ in nil })
         let outcome: Importer.Outcome
         do throws(Importer.Failure) {

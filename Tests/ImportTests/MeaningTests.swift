@@ -4,7 +4,7 @@ import Testing
 @testable import Import
 
 /// Regression tests for imports that silently changed behavior.
-@Suite("Import semantics") struct MeaningTests {
+@Suite("Import semantics") struct ImportSemanticsTests {
     private static let files = ["/users": "bob:{PLAIN}pw\n", "/a.pem": "", "/ca.pem": ""]
 
     private func web(_ rules: String, backend: String = "server a 10.0.0.1:80") -> String {

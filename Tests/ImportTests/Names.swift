@@ -1,5 +1,5 @@
 /// All directives of nginx and HAProxy, as those programs list them.
-enum ForeignNames {
+enum KnownDirectives {
     /// nginx 1.22 with all of its modules, and the commercial one.
     static let nginx = """
         absolute_redirect accept_mutex accept_mutex_delay access_log add_after_body add_before_body add_header \

@@ -4,7 +4,7 @@ import Testing
 @testable import Import
 
 /// Implicit nginx behavior and rarely used directives.
-@Suite("nginx semantics") struct NginxMeaningTests {
+@Suite("nginx semantics") struct NginxSemanticsTests {
     /// The routes of one server that listens on port 80.
     private func routes(_ text: String, before: String = "") throws -> (all: [Route], imported: Imported) {
         let imported = try nginx(

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Import
 
-@Suite("Imports do not widen access") struct OpennessTests {
+@Suite("Imports do not widen access") struct ImportExposureTests {
     @Test(
         "an IPv6-only nginx socket rejects IPv4 clients",
         arguments: [

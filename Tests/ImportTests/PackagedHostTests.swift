@@ -36,7 +36,7 @@ struct PackagedHostTests {
         let configuration = try Configuration.load(
             yaml: outcome.text,
             file: "apus.yaml",
-            host: SharedHost(instances: 3, sockets: sockets),
+            host: HostInfo(instances: 3, sockets: sockets),
             checkRegex: { _ in nil }
         )
         return (outcome, configuration)

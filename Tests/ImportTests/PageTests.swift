@@ -5,11 +5,11 @@ import Testing
 @testable import Import
 
 /// Checks the migration guides against the importer.
-@Suite("Migration guides") struct PageTests {
+@Suite("Migration guides") struct MigrationGuideTests {
     /// A guide, with the configuration that wraps its table rows, by the heading of the first column.
     struct Page: Sendable, CustomTestStringConvertible {
         var name: String
-        var product: Product
+        var product: SourceProduct
         var rows: Int
         /// Templates in which `ROW` is replaced with the row's directive.
         var surroundings: [String: String]
@@ -82,9 +82,9 @@ import Testing
                 others: files,
                 from: page.product
             )
-            let made = try #require(try Document.read(Array(imported.outcome.text.utf8), file: "made"))
+            let made = try #require(try YAMLDocument.read(Array(imported.outcome.text.utf8), file: "made"))
             for wanted in cells[1] {
-                let document = try #require(try Document.read(Array(wanted.utf8), file: "wanted"))
+                let document = try #require(try YAMLDocument.read(Array(wanted.utf8), file: "wanted"))
                 #expect(made.has(document), "\(row) gives no \(wanted) but \(imported.yaml)")
             }
         }
@@ -92,9 +92,9 @@ import Testing
     }
 }
 
-extension Document {
+extension YAMLDocument {
     /// Whether this document or any nested value contains the settings of `other`.
-    fileprivate func has(_ other: Document) -> Bool {
+    fileprivate func has(_ other: YAMLDocument) -> Bool {
         if says(other) { return true }
         return switch value {
         case .text: false
@@ -103,7 +103,7 @@ extension Document {
         }
     }
 
-    private func says(_ other: Document) -> Bool {
+    private func says(_ other: YAMLDocument) -> Bool {
         switch (value, other.value) {
         case (.text(let one), .text(let other)): one == other
         case (.list(let one), .list(let other)): one.count == other.count && zip(one, other).allSatisfy { $0.says($1) }

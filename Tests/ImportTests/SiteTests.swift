@@ -4,7 +4,7 @@ import Testing
 @testable import Import
 
 /// Imports of nginx static file sites.
-@Suite("nginx static sites") struct SiteTests {
+@Suite("nginx static sites") struct NginxStaticSiteTests {
     /// Routes in a form that is short enough to compare: where they lead, by the beginning of their match.
     private func routes(of imported: Imported) throws -> [Route] {
         try #require(imported.configuration.listeners.first, "\(imported.yaml)").routes

@@ -4,7 +4,7 @@ import Testing
 @testable import Import
 
 /// In-memory files by path.
-struct TestFiles: Surroundings {
+struct TestFiles: ConfigurationEnvironment {
     var files: [String: String]
 
     func bytes(of path: String) throws(UnreadableFile) -> [UInt8] {
@@ -39,7 +39,7 @@ struct Imported {
     }
 
     /// Imports a file, with others that it may include; fails when Apus refuses the resulting configuration.
-    init(_ text: String, _ name: String, others: [String: String] = [:], from product: Product? = nil) throws {
+    init(_ text: String, _ name: String, others: [String: String] = [:], from product: SourceProduct? = nil) throws {
         let files = TestFiles(files: others.merging([name: text]) { $1 })
         outcome = try Importer(surroundings: files, checkRegex: { _ in nil }).outcome(of: [name], for: product)
         #expect(outcome.errors == [], "\(outcome.text)")

@@ -6,22 +6,22 @@ import Testing
 @Suite("Tables") struct TableTests {
     @Test("each directive of nginx has a rule")
     func nginxDirectives() {
-        let names = ForeignNames.nginx.split(separator: " ").map(String.init)
+        let names = KnownDirectives.nginx.split(separator: " ").map(String.init)
         #expect(names.count > 500)
-        #expect(names.filter { NginxTable.rule(for: $0) == nil && NginxTable.upstream[$0] == nil } == [])
+        #expect(names.filter { NginxDirectiveTable.rule(for: $0) == nil && NginxDirectiveTable.upstream[$0] == nil } == [])
     }
 
     @Test("each keyword of HAProxy has a rule")
     func haproxyKeywords() {
-        let names = ForeignNames.haproxy.split(separator: ", ").map(String.init)
+        let names = KnownDirectives.haproxy.split(separator: ", ").map(String.init)
         #expect(names.count > 350)
-        #expect(names.filter { HAProxyTable.rule(for: $0) == nil } == [])
+        #expect(names.filter { HAProxyKeywordTable.rule(for: $0) == nil } == [])
     }
 
     @Test("unneeded nginx directives do not affect the output")
     func unneededDirectives() throws {
         let server = "server { listen 81; location / { ROW proxy_pass http://10.0.0.1; } }"
-        let names = NginxTable.unneeded.keys.sorted()
+        let names = NginxDirectiveTable.unneeded.keys.sorted()
         let imported = try nginx(server.replacing("ROW", with: names.map { "\($0) 7;" }.joined(separator: " ")))
         #expect(try imported.yaml == nginx(server.replacing("ROW", with: "")).yaml)
         #expect(imported.remarks == [])
@@ -32,7 +32,7 @@ import Testing
     func unneededKeywords() throws {
         let text = "listen web\n mode http\n bind :81\nROW server a 10.0.0.1:80\n"
         // Any stats setting enables the stats page.
-        let names = HAProxyTable.unneeded.keys.filter { !$0.hasPrefix("stats ") }.sorted()
+        let names = HAProxyKeywordTable.unneeded.keys.filter { !$0.hasPrefix("stats ") }.sorted()
         let imported = try haproxy(text.replacing("ROW", with: names.map { " \($0) 7\n" }.joined()))
         #expect(try imported.yaml == haproxy(text.replacing("ROW", with: "")).yaml)
         #expect(imported.remarks == [])

@@ -6,8 +6,8 @@ import Testing
 
 @Suite("ingress-nginx annotations")
 struct AnnotationTests {
-    private func outcome(_ annotations: [String: String], _ keys: String = "") throws -> World.Outcome {
-        var world = try World(keys)
+    private func outcome(_ annotations: [String: String], _ keys: String = "") throws -> KubernetesFixture.Outcome {
+        var world = try KubernetesFixture(keys)
         try world.ingress("shop/a", annotations)
         try world.secret("shop/users", ["auth": "# staff\r\nalice:{SHA}x\r\n\r\n"])
         try world.secret("shop/backends", ["ca.crt": "authority", "tls.crt": "chain", "tls.key": "key"])
@@ -199,7 +199,7 @@ struct AnnotationTests {
 
     @Test("Ingresses with the same annotations share the options of their routes and pools, until one changes")
     func sharedOptions() throws {
-        var world = try World()
+        var world = try KubernetesFixture()
         try world.ingress("shop/a", host: "a.test")
         _ = world.join()
         try world.ingress("shop/b", host: "b.test")

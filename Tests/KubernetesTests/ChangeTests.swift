@@ -14,10 +14,10 @@ import Testing
         ["canary": "true", "canary-weight": "20"], ["auth-url": "http://$host/b/check"], ["server-alias": "*.a.test"],
     ]
 
-    private static func change(_ world: inout World, _ random: inout UInt64) throws {
+    private static func change(_ world: inout KubernetesFixture, _ random: inout UInt64) throws {
         func any<Element>(_ all: [Element]) -> Element {
             random += 1
-            return all[Int(Mixing.combine(44, random) % UInt64(all.count))]
+            return all[Int(HashMixer.combine(44, random) % UInt64(all.count))]
         }
         let namespace = any(["shop", "blog"])
         let key = "\(namespace)/\(any(["a", "b", "c", "d", "e"]))"
@@ -37,7 +37,7 @@ import Testing
     }
 
     /// Describes the effective configuration, with pool names instead of indices.
-    private static func description(of outcome: World.Outcome) -> [String] {
+    private static func description(of outcome: KubernetesFixture.Outcome) -> [String] {
         let pools = outcome.whole.pools
         let routes = outcome.whole.listeners.flatMap(\.allRoutes).map { route in
             var (indices, target) = ([Int](), "")
@@ -57,8 +57,8 @@ import Testing
 
     @Test("incremental updates match a fresh translation", arguments: [false, true])
     func same(hasExclusiveHosts: Bool) throws {
-        func fresh() throws -> World {
-            try World(
+        func fresh() throws -> KubernetesFixture {
+            try KubernetesFixture(
                 ", exclusive_hosts: \(hasExclusiveHosts)",
                 tls: "auto",
                 top: "certificates: {authority: letsencrypt}"
@@ -76,7 +76,7 @@ import Testing
 
     @Test("a change does not rebuild other hosts or paths", arguments: [false, true])
     func little(hasOneHost: Bool) throws {
-        var world = try World()
+        var world = try KubernetesFixture()
         func put(_ name: String, _ annotations: [String: String] = [:]) throws {
             let (host, path) = hasOneHost ? ("a.test", "/\(name)") : ("\(name).test", "/")
             try world.ingress("shop/\(name)", annotations, host: host, path: path)
@@ -103,9 +103,9 @@ import Testing
 
     @Test("a change affects other Ingresses on the host only if the host's state changes")
     func concerned() throws {
-        var world = try World()
+        var world = try KubernetesFixture()
         for number in 0..<20 { try world.ingress("shop/a\(number)", path: "/a\(number)") }
-        var book = HostBook(source: try world.source, defaults: IngressDefaults())
+        var book = IngressHostIndex(source: try world.source, defaults: IngressDefaults())
         let all = world.objects.ingresses.mapValues(ServedIngress.init)
         for served in all.values { book.add(served) }
         _ = book.settle()
@@ -127,7 +127,7 @@ import Testing
 
     @Test("hundreds of routes on one host keep their order and owners across updates")
     func oneHost() throws {
-        var (world, random) = (try World(), FastGenerator(seed: 44))
+        var (world, random) = (try KubernetesFixture(), FastGenerator(seed: 44))
         var paths: [String: String] = [:]
         for round in 0..<8 {
             // The host grows and shrinks, so that groups are split and merged.

@@ -6,16 +6,16 @@ import Testing
 
 @Suite("Gateway API routes")
 struct GatewayRouteTests {
-    private var world: World
+    private var world: KubernetesFixture
 
     init() throws {
-        world = try World.withGateways()
+        world = try KubernetesFixture.withGateways()
         try world.gateway()
     }
 
     /// The only route of a rule with these filters.
     private mutating func filtered(_ filters: String, more: String = "") throws -> Route {
-        try world.route("shop/a", #"{"filters": [\#(filters)], \#(World.toWeb)\#(more)}"#)
+        try world.route("shop/a", #"{"filters": [\#(filters)], \#(KubernetesFixture.toWeb)\#(more)}"#)
         return try #require(try world.settle().gatewayRoutes.first)
     }
 
@@ -30,7 +30,7 @@ struct GatewayRouteTests {
             #""headers": [{"name": "a", "value": "1"}, {"name": "A", "value": "2"}]"#, #""queryParams": \#(field)"#, "",
         ]
         for (index, match) in matches.enumerated().reversed() {
-            try world.route("shop/r\(index)", #"{"matches": [{\#(match)}], \#(World.toWeb)}"#)
+            try world.route("shop/r\(index)", #"{"matches": [{\#(match)}], \#(KubernetesFixture.toWeb)}"#)
         }
         try world.route("shop/a-younger")
         try world.route("shop/wild", hosts: ["*.test"])
@@ -45,7 +45,7 @@ struct GatewayRouteTests {
     mutating func isolation() throws {
         try world.gateway(
             "shop/gate",
-            #"\#(World.http), {"name": "own", "port": 80, "protocol": "HTTP", "hostname": "*.a.test"}"#
+            #"\#(KubernetesFixture.http), {"name": "own", "port": 80, "protocol": "HTTP", "hostname": "*.a.test"}"#
         )
         try world.route("shop/wide", hosts: ["x.a.test", "*.test"], parent: #", "sectionName": "http""#)
         try world.route(
@@ -74,7 +74,7 @@ struct GatewayRouteTests {
             ].map { (#""namespaces": {"from": "Selector", "selector": {\#($0)}}"#, $1) }
     )
     mutating func namespaces(allowed: String, isTaken: Bool) throws {
-        try world.gateway("shop/gate", #"\#(World.http.dropLast()), "allowedRoutes": {\#(allowed)}}"#)
+        try world.gateway("shop/gate", #"\#(KubernetesFixture.http.dropLast()), "allowedRoutes": {\#(allowed)}}"#)
         try world.add(Namespace.self, "blog", #""spec": {}"#, metadata: #", "labels": {"team": "b"}"#)
         try world.route("blog/a", "{}")
         #expect(try world.settle().gatewayRoutes.count == (isTaken ? 1 : 0))
@@ -84,12 +84,12 @@ struct GatewayRouteTests {
 
     @Test("a route's status explains why no listener accepts it")
     mutating func notTaken() throws {
-        try world.gateway("shop/gate", #"\#(World.http.dropLast()), "hostname": "*.a.test"}"#)
+        try world.gateway("shop/gate", #"\#(KubernetesFixture.http.dropLast()), "hostname": "*.a.test"}"#)
         try world.route("shop/port", parent: #", "port": 81"#)
         try world.route("shop/host", hosts: ["a.test"])
         try world.route("shop/mesh", parent: #", "kind": "Service", "group": """#)
         try world.route("shop/first", hosts: ["x.a.test"])
-        try world.object(GRPCRoute.self, "shop/calls", World.routeSpec("{}", hosts: ["*.test"]))
+        try world.object(GRPCRoute.self, "shop/calls", KubernetesFixture.routeSpec("{}", hosts: ["*.test"]))
         #expect(try world.settle().gatewayTargets == ["web.80", "404"])
         let reasons = ["port": "NoMatchingParent", "host": "NoMatchingListenerHostname", "calls": "HostnameConflict"]
         for (name, reason) in reasons { #expect(world.routeFlaws("shop/\(name)") == ["Accepted=False:\(reason)"]) }
@@ -158,8 +158,8 @@ struct GatewayRouteTests {
     )
     mutating func droppedRule(keys: String) throws {
         let unreadable = #"{"path": {"type": "RegularExpression", "value": "("}}"#
-        let wrong = #"{"matches": [{"path": {"value": "/admin"}}], \#(keys), \#(World.toWeb)}"#
-        try world.route("shop/a", #"\#(wrong), {"matches": [\#(unreadable)], \#(World.toWeb)}, {\#(World.toWeb)}"#)
+        let wrong = #"{"matches": [{"path": {"value": "/admin"}}], \#(keys), \#(KubernetesFixture.toWeb)}"#
+        try world.route("shop/a", #"\#(wrong), {"matches": [\#(unreadable)], \#(KubernetesFixture.toWeb)}, {\#(KubernetesFixture.toWeb)}"#)
         try world.route("shop/b", wrong)
         let outcome = try world.settle()
         #expect(outcome.gatewayTargets == ["500", "500", "web.80"] && outcome.faults.count == 3)
@@ -220,9 +220,9 @@ struct GatewayRouteTests {
     @Test("gRPC routes match by service before method and use HTTP/2, also when copied from a member")
     mutating func calls() throws {
         let methods = ["", #""method": "Get""#, #""service": "a.B""#, #""service": "a.B", "method": "Get""#]
-        let rules = methods.map { #"{"matches": [{\#($0.isEmpty ? "" : #""method": {\#($0)}"#)}], \#(World.toWeb)}"# }
-        try world.object(GRPCRoute.self, "shop/a", World.routeSpec(rules.joined(separator: ",")))
-        try world.route("shop/a", #"{"matches": [{"method": "GET"}], \#(World.toWeb)}"#)
+        let rules = methods.map { #"{"matches": [{\#($0.isEmpty ? "" : #""method": {\#($0)}"#)}], \#(KubernetesFixture.toWeb)}"# }
+        try world.object(GRPCRoute.self, "shop/a", KubernetesFixture.routeSpec(rules.joined(separator: ",")))
+        try world.route("shop/a", #"{"matches": [{"method": "GET"}], \#(KubernetesFixture.toWeb)}"#)
         let outcome = try world.settle()
         let paths: [Route.Path] = [
             .exact("/a.B/Get"), .prefix("/a.B"), .regex("/[^/]+/Get"), .prefix("/"), .prefix("/"),

@@ -10,7 +10,7 @@ struct GatewayTests {
         #"{"name": "\#(name)", "port": 443, "protocol": "HTTPS", "tls": {"certificateRefs": [{\#(secret)}]}\#(more)}"#
     }
 
-    private static func services(of world: World) -> [ServiceObject] {
+    private static func services(of world: KubernetesFixture) -> [ServiceObject] {
         world.objects.services.values.filter { $0.metadata.labels != nil }.sorted {
             $0.metadata.name < $1.metadata.name
         }
@@ -18,7 +18,7 @@ struct GatewayTests {
 
     @Test("each Gateway gets a Service from the template and a listener on its target port")
     func ownPorts() throws {
-        var world = try World.withGateways()
+        var world = try KubernetesFixture.withGateways()
         try world.gateway()
         try world.gateway("shop/other")
         try world.route("shop/a")
@@ -43,7 +43,7 @@ struct GatewayTests {
 
     @Test("the older Service wins a target port conflict and the other gets a new port")
     func portGivenTwice() throws {
-        var world = try World.withGateways()
+        var world = try KubernetesFixture.withGateways()
         for key in ["shop/gate", "shop/other"] { try world.gateway(key) }
         try world.settle()
         let services = Self.services(of: world)
@@ -58,7 +58,7 @@ struct GatewayTests {
 
     @Test("reports port exhaustion without affecting other Gateways")
     func noPortLeft() throws {
-        var world = try World.withGateways()
+        var world = try KubernetesFixture.withGateways()
         let listeners = (1...50).map { #"{"name": "p\#($0)", "port": \#($0), "protocol": "HTTP"}"# }.joined(
             separator: ","
         )
@@ -70,7 +70,7 @@ struct GatewayTests {
 
     @Test("the Service survives a missing class, but not Gateway deletion or a controller change")
     func serviceLife() throws {
-        var world = try World.withGateways()
+        var world = try KubernetesFixture.withGateways()
         for key in ["shop/gate", "shop/other"] { try world.gateway(key) }
         try world.settle()
         world.objects.replace([GatewayObject<GatewayClass>]())
@@ -93,7 +93,7 @@ struct GatewayTests {
         ]
     )
     func refusals(fields: String, reason: String?) throws {
-        var world = try World.withGateways()
+        var world = try KubernetesFixture.withGateways()
         try world.gateway(more: ", \(fields)")
         #expect(try world.settle().opened.count == (reason == nil ? 1 : 0))
         #expect(world.gatewayFlaws[0] == reason.map { "Accepted=False:\($0) Programmed=False:Invalid" } ?? "")
@@ -101,14 +101,14 @@ struct GatewayTests {
 
     @Test("an invalid listener does not affect the others")
     func listeners() throws {
-        var world = try World.withGateways()
+        var world = try KubernetesFixture.withGateways()
         try world.secret("shop/good", ["tls.crt": "c", "tls.key": "k"])
         try world.secret("shop/bad", ["tls.crt": "c", "tls.key": "c"])
         try world.secret("blog/good", ["tls.crt": "c", "tls.key": "k"])
         let unusable = "Programmed=False:Invalid"
         let conflict = "Accepted=False:ProtocolConflict \(unusable) Conflicted=True:ProtocolConflict"
         let all = [
-            (World.http, ""),
+            (KubernetesFixture.http, ""),
             (#"{"name": "udp", "port": 80, "protocol": "UDP"}"#, "Accepted=False:UnsupportedProtocol \(unusable)"),
             (#"{"name": "plain", "port": 81, "protocol": "HTTP"}"#, conflict),
             (Self.https("mixed", #""name": "good""#).replacing("443", with: "81"), conflict),
@@ -125,7 +125,7 @@ struct GatewayTests {
 
     @Test("a Gateway that requires client certificates is not served without them")
     func clientCertificates() throws {
-        var world = try World.withGateways()
+        var world = try KubernetesFixture.withGateways()
         try world.secret("shop/good", ["tls.crt": "c", "tls.key": "k"])
         try world.gateway(
             "shop/gate",
@@ -138,7 +138,7 @@ struct GatewayTests {
 
     @Test("a Gateway listener serves only its certificates and trusts the ConfigMap's proxies")
     func model() throws {
-        var world = try World.withGateways(", default_certificate: shop/all")
+        var world = try KubernetesFixture.withGateways(", default_certificate: shop/all")
         for name in ["one", "two", "all"] { try world.secret("shop/\(name)", ["tls.crt": name, "tls.key": "k"]) }
         try world.add(ConfigMap.self, "apus/nginx", #""data": {"use-proxy-protocol": "true"}"#)
         let named = ["a", "b"].map { Self.https($0, #""name": "one""#, more: #", "hostname": "\#($0).test""#) }
@@ -155,7 +155,7 @@ struct GatewayTests {
 
     @Test("a status has the observed generation and keeps transition times and other controllers' entries")
     func statuses() throws {
-        var world = try World.withGateways()
+        var world = try KubernetesFixture.withGateways()
         try world.gateway()
         try world.route("shop/a")
         try world.settle()
@@ -163,7 +163,7 @@ struct GatewayTests {
         world.objects.httpRoutes["shop/a"]?.status?.parents.append(foreign)
         #expect(try world.write() == [])
         let old = world.join().writes
-        try world.object(HTTPRoute.self, "shop/a", World.routeSpec(#"{"backendRefs": [{"name": "x"}]}"#), generation: 2)
+        try world.object(HTTPRoute.self, "shop/a", KubernetesFixture.routeSpec(#"{"backendRefs": [{"name": "x"}]}"#), generation: 2)
         #expect(old.compactMap { $0.report(in: world.objects, at: "later") }.isEmpty)
         #expect(try world.write(at: "later") == ["PATCH a/status"])
         let conditions = world.objects.httpRoutes["shop/a"]?.status?.parents.last?.conditions
@@ -178,11 +178,11 @@ struct GatewayTests {
 
     @Test("an unavailable optional kind counts as synced and keeps its objects", arguments: [403, 404])
     func refusedKind(status: Int) async throws {
-        var world = try World.withGateways()
+        var world = try KubernetesFixture.withGateways()
         try world.gateway()
         var source = try world.source
         source.tokenFile = "/dev/null"
-        let server = APIServer(source, variable: { _ in nil }) { _ throws(APIFailure) in (status, []) }
+        let server = KubernetesClient(source, variable: { _ in nil }) { _ throws(APIFailure) in (status, []) }
         let store = ObjectStore()
         store.change { [gateways = world.objects.gateways] in $0.gateways = gateways }
         let watches = source.watches(into: store)

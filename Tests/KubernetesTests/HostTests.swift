@@ -9,7 +9,7 @@ struct HostTests {
 
     @Test("matches a class by controller, or by name if there is no IngressClass")
     func classes() throws {
-        var world = try World()
+        var world = try KubernetesFixture()
         for name in ["nginx", "public", "inner"] {
             try world.ingress("shop/\(name)", host: "\(name).test", spec: #""ingressClassName": "\#(name)""#)
         }
@@ -22,7 +22,7 @@ struct HostTests {
 
     @Test("serves only namespaces that match the selector")
     func namespaces() throws {
-        var world = try World(", namespace_selector: a=b")
+        var world = try KubernetesFixture(", namespace_selector: a=b")
         try world.ingress("shop/a")
         #expect(world.join().targets == [])
         try world.add(Namespace.self, "shop", #""spec": {}"#)
@@ -31,7 +31,7 @@ struct HostTests {
 
     @Test("the older Ingress owns a path, even against a regex, until the newer one inherits it")
     func older() throws {
-        var world = try World()
+        var world = try KubernetesFixture()
         try world.ingress("shop/z", path: "/a")
         try world.ingress("other/a", ["use-regex": "true"], path: "/a")
         let outcome = world.join()
@@ -45,7 +45,7 @@ struct HostTests {
 
     @Test("with exclusive_hosts no other namespace gets a path, an alias, or a name below an older wildcard")
     func exclusive() throws {
-        var world = try World(", exclusive_hosts: true")
+        var world = try KubernetesFixture(", exclusive_hosts: true")
         try world.ingress("shop/a", host: "*.a.test")
         try world.ingress("other/path", host: "*.a.test", path: "/b")
         try world.ingress("other/name", host: "b.a.test")
@@ -57,7 +57,7 @@ struct HostTests {
 
     @Test("an unsupported host-wide restriction disables the host only if its owner set it")
     func closedHost() throws {
-        var world = try World()
+        var world = try KubernetesFixture()
         try world.ingress("shop/a")
         try world.ingress("other/a", ["server-snippet": "deny all;"], path: "/o")
         #expect(world.join().targets == ["503", "web.80@a.shop"])
@@ -67,7 +67,7 @@ struct HostTests {
 
     @Test("a certificate is kept once, for the hosts of its own namespace")
     func certificates() throws {
-        var world = try World(", default_certificate: shop/tls")
+        var world = try KubernetesFixture(", default_certificate: shop/tls")
         for namespace in ["shop", "other"] {
             try world.secret("\(namespace)/tls", ["tls.crt": namespace, "tls.key": "k"])
         }
@@ -82,7 +82,7 @@ struct HostTests {
 
     @Test("certificates are ordered for hosts with tls that have neither a Secret nor cert-manager")
     func ordered() throws {
-        var world = try World(tls: "auto", top: "certificates: {authority: letsencrypt}")
+        var world = try KubernetesFixture(tls: "auto", top: "certificates: {authority: letsencrypt}")
         try world.secret("has/tls", ["tls.crt": "c", "tls.key": "k"])
         for name in ["has", "lacks", "managed"] {
             try world.ingress("\(name)/a", host: "\(name).test", spec: Self.secured)
@@ -94,7 +94,7 @@ struct HostTests {
 
     @Test("routes to a canary by header, cookie, then weight, after the primary's access rules")
     func canary() throws {
-        var world = try World()
+        var world = try KubernetesFixture()
         try world.ingress("shop/a", ["whitelist-source-range": "10.0.0.0/8", "affinity": "cookie"])
         let rules = [
             "canary": "true", "canary-by-header": "X-A", "canary-by-header-pattern": "^b", "canary-by-cookie": "c",
@@ -112,7 +112,7 @@ struct HostTests {
 
     @Test("an invalid canary does not affect the primary")
     func wrongCanary() throws {
-        var world = try World()
+        var world = try KubernetesFixture()
         try world.ingress("shop/a")
         try world.ingress("shop/next", ["canary": "true", "canary-by-header": "no name"])
         let outcome = world.join()
@@ -122,7 +122,7 @@ struct HostTests {
 
     @Test("auth-url resolves within the namespace, even if another namespace has a longer path")
     func ownHost() throws {
-        var world = try World()
+        var world = try KubernetesFixture()
         try world.ingress("shop/a", ["auth-url": "https://$host/oauth2/auth"])
         try world.ingress("other/a", path: "/oauth2/auth")
         #expect(world.join().targets.last == "503")
@@ -133,7 +133,7 @@ struct HostTests {
 
     @Test("the ConfigMap sets trusted proxies, and an unsupported restriction disables all routes")
     func configMap() throws {
-        var world = try World()
+        var world = try KubernetesFixture()
         try world.ingress("shop/a")
         let fronts = #""use-proxy-protocol": "true", "proxy-real-ip-cidr": "10.0.0.0/8", "hsts": "false""#
         try world.add(ConfigMap.self, "apus/nginx", #""data": {\#(fronts)}"#)
@@ -146,7 +146,7 @@ struct HostTests {
 
     @Test("long Ingress names with a common prefix get distinct pool names")
     func longNames() throws {
-        var world = try World()
+        var world = try KubernetesFixture()
         let name = String(repeating: "n", count: 250)
         for end in ["a", "b"] { try world.ingress("shop/\(name)\(end)", host: "\(end).test") }
         let outcome = world.join()
@@ -157,7 +157,7 @@ struct HostTests {
 
     @Test("a dedicated class is served only by the nodes that name it", arguments: ["nginx", "internal"])
     func dedicatedClasses(own: String) throws {
-        var world = try World(", class: \(own)")
+        var world = try KubernetesFixture(", class: \(own)")
         for name in ["nginx", "internal"] {
             try world.ingress("shop/\(name)", host: "\(name).test", spec: #""ingressClassName": "\#(name)""#)
             try world.add(

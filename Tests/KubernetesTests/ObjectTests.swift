@@ -11,7 +11,7 @@ struct ObjectTests {
 
     @Test("ready endpoints become backends, and terminating ones that still serve become backups")
     func endpoints() throws {
-        var world = try World()
+        var world = try KubernetesFixture()
         let ports = #"[{"name": "dns", "port": 80, "protocol": "UDP"}, {"name": "http", "port": 80}]"#
         try world.add(ServiceObject.self, "shop/web", #""spec": {"ports": \#(ports), "ipFamilies": ["IPv4", "IPv6"]}"#)
         func slice(_ name: String, _ type: String, _ endpoints: String) throws {
@@ -38,7 +38,7 @@ struct ObjectTests {
 
     @Test("endpoint and status changes need no retranslation")
     func cheapChanges() throws {
-        var world = try World()
+        var world = try KubernetesFixture()
         try world.ingress("shop/a")
         (world.objects.changes, world.objects.changedServices) = (ObjectChanges(), [])
         try world.add(EndpointSlice.self, "shop/one", #""addressType": "IPv4""#, metadata: Self.label)
@@ -50,7 +50,7 @@ struct ObjectTests {
 
     @Test("keeps only certificates and password hashes from a Secret")
     func secrets() throws {
-        var world = try World()
+        var world = try KubernetesFixture()
         try world.secret("shop/a", ["tls.key": "k", "alice": "$2y$05$x", "database": "password"])
         #expect(world.objects.secrets["shop/a"]?.keys == ["alice", "tls.key"])
     }
@@ -74,7 +74,7 @@ struct ObjectTests {
         let (asked, tell) = AsyncStream.makeStream(of: (url: String, known: [String]).self)
         var source = KubernetesSource(listeners: [])
         source.tokenFile = "/dev/null"
-        let server = APIServer(source, variable: { _ in nil }) { request throws(APIFailure) in
+        let server = KubernetesClient(source, variable: { _ in nil }) { request throws(APIFailure) in
             tell.yield((request.url, store.objects.classes.keys.sorted()))
             let number = count.add(1, ordering: .relaxed).oldValue
             guard number < answers.count else { throw APIFailure("is away") }
@@ -97,7 +97,7 @@ struct ObjectTests {
 
     @Test("copies objects from a member in pages, without overriding the API server")
     func members() async throws {
-        var world = try World()
+        var world = try KubernetesFixture()
         for number in 0..<300 { try world.secret("shop/s\(number)", ["tls.crt": String(repeating: "c", count: 2_000)]) }
         let (one, other) = (ObjectStore(), ObjectStore())
         one.replace(Array(world.objects.secrets.values), isFromServer: true)

@@ -21,12 +21,12 @@ import Testing
     private static let paths = ["/", "/api", "/api/v1", "/.well-known/acme-challenge", "/(.*)"]
 
     /// Describes the route, pool and stripped headers for a set of requests to `shop.test`, and the host's certificates.
-    private func behavior(_ world: inout World) throws -> [String] {
+    private func behavior(_ world: inout KubernetesFixture) throws -> [String] {
         let configuration = world.join().whole
         var lines: [String] = []
         for listener in configuration.listeners {
-            let limits = ListenerSettings.Limits(slots: ListenerSlots(listener), buckets: BucketTable(sets: 1))
-            let limiters = RateLimiterMaker(listener: listener.name, table: limits.buckets)
+            let limits = ListenerSettings.SharedResources(slots: ListenerConcurrencyLimits(listener), buckets: TokenBucketTable(sets: 1))
+            let limiters = LimiterFactory(listener: listener.name, table: limits.buckets)
             let routes = try ListenerRoutes(listener, limiters: limiters, limits: limits, former: nil)
             for path in ["/", "/api", "/API/v1", "/api/v1/a", "/a/../api", "/a%2f..%2fb", "//api"] {
                 let line = Sample.withRequest(line: "GET \(path) HTTP/1.1", host: "shop.test") { parser, bytes in
@@ -40,7 +40,7 @@ import Testing
     }
 
     private func describe(_ request: RequestView, _ routes: ListenerRoutes, _ configuration: Configuration) -> String {
-        let found = routes.router.find(request, body: .unusable, budget: ScanBudget())
+        let found = routes.router.find(request, body: .unusable, budget: MatchBudget())
         guard found.isMatch else { return "\(found.target)" }
         var route = routes.layout.routes[found.place.group][found.place.index]
         var pool = ""
@@ -49,7 +49,7 @@ import Testing
         return "\(route) \(pool) \(routes.needs.hiddenHeaders) \(stripsHeaders)"
     }
 
-    private func addObject(_ name: String, hosts: [String], to world: inout World, _ maker: inout InputMaker) throws {
+    private func addObject(_ name: String, hosts: [String], to world: inout KubernetesFixture, _ maker: inout FuzzInputGenerator) throws {
         let host = maker.element(hosts)
         switch maker.below(6) {
         case 0: try world.secret("other/tls", ["tls.crt": "other chain", "tls.key": "key"])
@@ -71,7 +71,7 @@ import Testing
         let hosts =
             ["other.test", "*.other.test", "a.shop.test"] + (exclusiveHosts ? ["shop.test", "www.shop.test"] : [])
         try await tryInputs(40) { maker in
-            var world = try World.withGateways(", exclusive_hosts: \(exclusiveHosts)")
+            var world = try KubernetesFixture.withGateways(", exclusive_hosts: \(exclusiveHosts)")
             try world.gateway()
             try world.route("shop/site", hosts: ["shop.test"])
             try world.secret("shop/tls", ["tls.crt": "chain", "tls.key": "key"])

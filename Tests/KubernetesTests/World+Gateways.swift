@@ -5,7 +5,7 @@ import Testing
 @testable import Kubernetes
 
 /// Gateway API fixtures, and a simulation of the API server's handling of writes.
-extension World {
+extension KubernetesFixture {
     static let http = #"{"name": "http", "port": 80, "protocol": "HTTP"}"#
     static let toWeb = #""backendRefs": [{"name": "web", "port": 80}]"#
 
@@ -112,7 +112,7 @@ extension [StatusCondition]? {
     }
 }
 
-extension World.Outcome {
+extension KubernetesFixture.Outcome {
     /// The listeners of Gateways.
     var opened: [Listener] { Array(whole.listeners.dropFirst(2)) }
 

@@ -6,11 +6,11 @@ import Testing
 @testable import Kubernetes
 
 /// Simulated Kubernetes objects and the configuration that a node derives from them.
-struct World {
-    var objects = KnownObjects()
+struct KubernetesFixture {
+    var objects = KubernetesObjects()
     private let file: Configuration
     private var translator: ObjectTranslator
-    private var merger = PartMerger()
+    private var merger = FragmentMerger()
 
     /// Creates a fixture.
     ///
@@ -22,7 +22,7 @@ struct World {
             \(top)
             """
         file = try Configuration.load(yaml: yaml, file: "apus.yaml", checkRegex: { _ in nil })
-        let checks = IngressController.Checks(
+        let checks = IngressController.Validators(
             regex: { $0 == "(" ? "is no expression" : nil },
             isUsable: { $0.chain != $0.key }
         )
@@ -96,7 +96,7 @@ struct World {
 
     mutating func join() -> Outcome {
         let changes = objects.takeChanges()
-        let outcome = translator.translate(objects, after: changes, for: IngressSite.Listener.all(of: file))
+        let outcome = translator.translate(objects, after: changes, for: IngressRouteBuilder.Listener.all(of: file))
         let (whole, faults) = merger.join(outcome.state.parts, to: file, checkRegex: { _ in nil })
         return Outcome(
             whole: whole,

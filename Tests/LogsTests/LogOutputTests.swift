@@ -16,7 +16,7 @@ import Testing
     @Test func get_all_lines_in_their_order() async {
         var expected = ""
         for round in 0..<2 {
-            let counts = LogCounts()
+            let counts = LogLossCounters()
             let output = LogOutput.plain(.file(self.directory.file("file")), counts: counts)
             for number in 0..<500 {
                 expected += "line \(round).\(number)\n"
@@ -70,8 +70,8 @@ import Testing
 
     @Test func keep_the_newest_lines_and_tell_of_the_gap() async throws {
         let reader = try self.pipe()
-        let counts = LogCounts()
-        let place = LogOutput.Place.file(self.directory.file("file"))
+        let counts = LogLossCounters()
+        let place = LogOutput.Destination.file(self.directory.file("file"))
         let output = LogOutput(place, bytesMax: 100_000, counts: counts) { Array("\($0) lost\n".utf8) }
         // A pipe takes 40 lines in each page (fcntl F_GETPIPE_SZ); 20 more have to wait.
         let pages = Int(fcntl(reader.descriptor, 1_032)) / 4_096
@@ -89,13 +89,13 @@ import Testing
     }
 
     @Test func have_limits_by_what_reads_them() throws {
-        #expect(LogOutput.Place.file(self.directory.file("file")).lineMax(nil) == 32_767)
-        #expect(LogOutput.Place.file(self.directory.file("file")).lineMax(10_000) == 10_000)
+        #expect(LogOutput.Destination.file(self.directory.file("file")).lineMax(nil) == 32_767)
+        #expect(LogOutput.Destination.file(self.directory.file("file")).lineMax(10_000) == 10_000)
     }
 
     @Test func keep_the_longest_lines_of_two_nodes_apart_in_one_pipe() async throws {
         let reader = try self.pipe()
-        let place = LogOutput.Place.file(self.directory.file("file"))
+        let place = LogOutput.Destination.file(self.directory.file("file"))
         let outputs = (0..<2).map { _ in LogOutput.plain(place, bytesMax: 4 << 20) }
         let lines = ["x", "y"].map { String(repeating: $0, count: place.lineMax(nil) - 1) + "\n" }
         // More than the pipe has room for, so that both wait for the reader again and again.
@@ -120,7 +120,7 @@ import Testing
 
     @Test func get_the_last_lines_when_their_reader_takes_them() async throws {
         let reader = try self.pipe()
-        let counts = LogCounts()
+        let counts = LogLossCounters()
         let output = LogOutput.plain(.file(self.directory.file("file")), counts: counts)
         output.write(String(repeating: "x\n", count: 200_000) + "last\n")
         async let closed: Void = output.close()
@@ -131,7 +131,7 @@ import Testing
 
     @Test func hold_no_end_up_for_a_reader_that_takes_nothing() async throws {
         let reader = try self.pipe()
-        let counts = LogCounts()
+        let counts = LogLossCounters()
         let output = LogOutput.plain(.file(self.directory.file("file")), counts: counts)
         output.write(String(repeating: "x\n", count: 200_000))
         output.write("last\n")
@@ -168,7 +168,7 @@ import Testing
     }
 
     @Test func count_what_a_full_disk_does_not_take() async {
-        let counts = LogCounts()
+        let counts = LogLossCounters()
         let output = LogOutput.plain(.file("/dev/full"), counts: counts)
         for _ in 0..<3 { output.write("line\n") }
         await until { output.trouble != nil }
@@ -178,7 +178,7 @@ import Testing
     }
 
     @Test func take_nothing_after_their_end() async {
-        let counts = LogCounts()
+        let counts = LogLossCounters()
         let output = LogOutput.plain(.file(self.directory.file("file")), counts: counts)
         #expect(await output.opening() == nil)
         await output.close()

@@ -7,16 +7,16 @@ import Testing
 @Suite("A log that cannot be written for a while") struct LogWriterTests {
     /// A sink that returns scripted write results.
     private final class ScriptedSink: LogSink {
-        var script: [SinkResult]
+        var script: [LogWriteResult]
         var text = ""
         let howToGoOn: LineContinuation
 
-        init(_ script: [SinkResult], howToGoOn: LineContinuation) {
+        init(_ script: [LogWriteResult], howToGoOn: LineContinuation) {
             self.script = script
             self.howToGoOn = howToGoOn
         }
 
-        func write(_ bytes: UnsafeRawBufferPointer) -> SinkResult {
+        func write(_ bytes: UnsafeRawBufferPointer) -> LogWriteResult {
             let result = self.script.isEmpty ? .wrote(bytes.count) : self.script.removeFirst()
             if case .wrote(let count) = result { self.text += String(decoding: bytes[..<count], as: UTF8.self) }
             return result
@@ -35,7 +35,7 @@ import Testing
         (.againBelow, "one\ntw\ntwo\nthree\n"),
     ])
     func goes_on_where_nothing_is_lost(howToGoOn: LineContinuation, expected: String) {
-        let queue = LogQueue(bytesMax: 100, tellsGaps: false, counts: LogCounts())
+        let queue = LogQueue(bytesMax: 100, tellsGaps: false, counts: LogLossCounters())
         let sink = ScriptedSink([.wrote(6), .failed(ENOSPC)], howToGoOn: howToGoOn)
         let writer = LogWriter(queue: queue, sink: sink) { _ in [] }
         queue.append(Self.oneLine)
@@ -53,7 +53,7 @@ import Testing
     }
 
     @Test func begins_a_new_file_with_a_whole_line() {
-        let queue = LogQueue(bytesMax: 100, tellsGaps: false, counts: LogCounts())
+        let queue = LogQueue(bytesMax: 100, tellsGaps: false, counts: LogLossCounters())
         let sink = ScriptedSink([.wrote(6), .failed(ENOSPC)], howToGoOn: .againBelow)
         let writer = LogWriter(queue: queue, sink: sink) { _ in [] }
         queue.append(Self.oneLine)
@@ -64,7 +64,7 @@ import Testing
     }
 
     @Test func keeps_little_while_nothing_can_be_written() {
-        let counts = LogCounts()
+        let counts = LogLossCounters()
         let queue = LogQueue(bytesMax: 64 << 20, tellsGaps: false, counts: counts)
         let writer = LogWriter(queue: queue, sink: ScriptedSink([.failed(ENOSPC)], howToGoOn: .rest)) { _ in [] }
         let piece = [UInt8](repeating: UInt8(ascii: "x"), count: 1 << 18)

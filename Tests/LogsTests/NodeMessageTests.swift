@@ -3,8 +3,8 @@ import Testing
 
 @testable import Logs
 
-@Suite("Diagnostic log messages") struct NodeMessageTests {
-    private static let message = NodeMessage(
+@Suite("Diagnostic log messages") struct NodeLogMessageTests {
+    private static let message = NodeLogMessage(
         level: .notice,
         label: "apus",
         source: "Proxy",
@@ -12,7 +12,7 @@ import Testing
         metadata: ["node": "lb-1", "reason": "status 500", "backend": "10.0.0.1:80", "pool": "web"]
     )
 
-    private func text(_ message: NodeMessage, _ form: NodeMessage.Form) -> String {
+    private func text(_ message: NodeLogMessage, _ form: NodeLogMessage.Format) -> String {
         String(decoding: message.bytes(as: form), as: UTF8.self)
     }
 
@@ -53,8 +53,8 @@ import Testing
         )
     }
 
-    @Test(arguments: [NodeMessage.Form.file, .terminal, .journal])
-    func are_one_line_whatever_they_hold(form: NodeMessage.Form) {
+    @Test(arguments: [NodeLogMessage.Format.file, .terminal, .journal])
+    func are_one_line_whatever_they_hold(form: NodeLogMessage.Format) {
         var message = Self.message
         let lines = self.text(message, form).split(separator: "\n").count
         let forged = "x\u{1B}[2J\r\n\u{2028}PRIORITY=0\n2026-01-01T00:00:00+0000 error apus: FORGED"
@@ -75,8 +75,8 @@ import Testing
         #expect(lines.first?.hasSuffix("é…") == true && (4_090...4_096).contains(lines[0].utf8.count - 8))
     }
 
-    @Test(arguments: [NodeMessage.Form.file, .terminal, .syslog])
-    func keep_all_fields_where_a_line_has_a_limit(form: NodeMessage.Form) {
+    @Test(arguments: [NodeLogMessage.Format.file, .terminal, .syslog])
+    func keep_all_fields_where_a_line_has_a_limit(form: NodeLogMessage.Format) {
         var message = Self.message
         let whole = self.text(message, form)
         #expect(message.bytes(as: form, lineMax: 200) == message.bytes(as: form))
@@ -93,7 +93,7 @@ import Testing
     @Test func lose_the_client_address_in_the_status() {
         var message = Self.message
         message.metadata = ["client": "192.0.2.7", "listener": "web"]
-        let recent = RecentMessages()
+        let recent = RecentLogMessages()
         recent.keep(message)
         #expect(recent.all.map(\.text) == ["backend is down listener=web"])
     }

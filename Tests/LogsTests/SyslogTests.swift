@@ -83,8 +83,8 @@ import Testing
         let size = wanted ?? 8_096
         for address in [SyslogServer.Address.unix(directory.file("other")), .udp("a", port: 1), .tcp("a", port: 1)] {
             let server = SyslogServer(address, facility: 16, tag: "edge")
-            let lineMax = LogOutput.Place.syslog(server).lineMax(wanted)
-            var form = SyslogForm(server, hasSeverities: false)
+            let lineMax = LogOutput.Destination.syslog(server).lineMax(wanted)
+            var form = SyslogFormatter(server, hasSeverities: false)
             var message = form.message(for: [UInt8](repeating: UInt8(ascii: "x"), count: lineMax - 1))[...]
             if case .tcp = address {
                 let length = message.prefix { $0 != UInt8(ascii: " ") }
@@ -128,7 +128,7 @@ import Testing
         let sink = SyslogSink(SyslogServer(address, facility: 16, tag: "edge"), hasSeverities: false, at: addresses)
         try sink.open()
         for number in 1...3 {
-            var result = SinkResult.busy
+            var result = LogWriteResult.busy
             while result != .wrote(2) {
                 result = Array("\(number)\n".utf8).withUnsafeBytes { sink.write($0) }
                 if case .full(let socket) = result {

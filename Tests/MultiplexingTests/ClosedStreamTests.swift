@@ -11,7 +11,7 @@ struct ClosedStreamTests {
     /// Invalid frames and the acceptable error codes.
     ///
     /// For most, the RFC allows either a connection or a stream error.
-    struct Wrong: Sendable, CustomTestStringConvertible {
+    struct InvalidFrames: Sendable, CustomTestStringConvertible {
         let name: String
         let codes: Set<Int>
         let frames: [Frame]
@@ -25,7 +25,7 @@ struct ClosedStreamTests {
         }
     }
 
-    private static let block = Fields(FramePeer.request).block
+    private static let block = TestHeaderList(FramePeer.request).block
     private static let whole = FramePeer.section(1, block)
     private static let open = FramePeer.section(1, block, isLast: false)
     private static let reset = Frame(type: Frame.Kind.reset, stream: 1, payload: Frame.number(8, 4))
@@ -40,30 +40,30 @@ struct ClosedStreamTests {
         Frame(type: Frame.Kind.continuation, flags: 4, stream: stream, payload: block)
     }
 
-    static let wrong: [Wrong] = [
-        Wrong("3.4: another preface", [1], Frame(type: 0x48, flags: 0x54, stream: 0x5450_2F32, payload: [])),
-        Wrong("4.2: HEADERS larger than allowed", [6], FramePeer.section(1, [UInt8](repeating: 0, count: 16_385))),
-        Wrong("5.1: HEADERS behind a reset", [5], open, reset, whole),
-        Wrong("5.1: CONTINUATION behind a reset", [1, 5], open, reset, continuation(1)),
-        Wrong("5.1: CONTINUATION behind the end", [1, 5], whole, continuation(1)),
-        Wrong("5.1.1: a lower number than before", [1, 5], FramePeer.section(3, block), whole),
-        Wrong("5.5: an unknown frame within a section", [1], begun, Frame(type: 0x42)),
-        Wrong("6.3: PRIORITY of another length", [6], open, Frame(type: 2, stream: 1, payload: [0, 0, 0, 1])),
-        Wrong("6.9: WINDOW_UPDATE of 0 on a stream", [1], open, Frame(type: 8, stream: 1, payload: [0, 0, 0, 0])),
-        Wrong("6.10: CONTINUATION on the connection", [1], begun, continuation(0)),
-        Wrong("6.10: CONTINUATION behind DATA", [1], open, Frame(type: 0, stream: 1, payload: [1]), continuation(1)),
-        Wrong("8.1: a second section that does not end the stream", [1], open, open),
-        Wrong("HPACK 5.2: padding with zeros", [9], FramePeer.section(1, block + [0, 0x81, 0x18, 1, 0x61])),
-        Wrong(
+    static let wrong: [InvalidFrames] = [
+        InvalidFrames("3.4: another preface", [1], Frame(type: 0x48, flags: 0x54, stream: 0x5450_2F32, payload: [])),
+        InvalidFrames("4.2: HEADERS larger than allowed", [6], FramePeer.section(1, [UInt8](repeating: 0, count: 16_385))),
+        InvalidFrames("5.1: HEADERS behind a reset", [5], open, reset, whole),
+        InvalidFrames("5.1: CONTINUATION behind a reset", [1, 5], open, reset, continuation(1)),
+        InvalidFrames("5.1: CONTINUATION behind the end", [1, 5], whole, continuation(1)),
+        InvalidFrames("5.1.1: a lower number than before", [1, 5], FramePeer.section(3, block), whole),
+        InvalidFrames("5.5: an unknown frame within a section", [1], begun, Frame(type: 0x42)),
+        InvalidFrames("6.3: PRIORITY of another length", [6], open, Frame(type: 2, stream: 1, payload: [0, 0, 0, 1])),
+        InvalidFrames("6.9: WINDOW_UPDATE of 0 on a stream", [1], open, Frame(type: 8, stream: 1, payload: [0, 0, 0, 0])),
+        InvalidFrames("6.10: CONTINUATION on the connection", [1], begun, continuation(0)),
+        InvalidFrames("6.10: CONTINUATION behind DATA", [1], open, Frame(type: 0, stream: 1, payload: [1]), continuation(1)),
+        InvalidFrames("8.1: a second section that does not end the stream", [1], open, open),
+        InvalidFrames("HPACK 5.2: padding with zeros", [9], FramePeer.section(1, block + [0, 0x81, 0x18, 1, 0x61])),
+        InvalidFrames(
             "HPACK 5.2: the end of the text within it",
             [9],
             FramePeer.section(1, block + [0, 0x84, 0xFF, 0xFF, 0xFF, 0xFF, 1, 0x61])
         ),
-        Wrong("HPACK 6.1: the index 0", [9], FramePeer.section(1, block + [0x80])),
+        InvalidFrames("HPACK 6.1: the index 0", [9], FramePeer.section(1, block + [0x80])),
     ]
 
     @Test("forbidden frames cause an error", arguments: wrong)
-    func refused(_ wrong: Wrong) {
+    func refused(_ wrong: InvalidFrames) {
         let client = FramePeer(sendsPreface: !wrong.name.hasPrefix("3.4"))
         client.serve = { stream in stream.write("HTTP/1.1 204 No Content\r\n\r\n") }
         client.send(wrong.frames.flatMap(\.bytes))

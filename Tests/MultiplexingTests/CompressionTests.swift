@@ -11,7 +11,7 @@ struct CompressionTests {
 
     /// Encodes a never-indexed header.
     private static func secret(_ name: String, _ value: String) -> [UInt8] {
-        [0x10] + Fields.text(Array(name.utf8)) + Fields.text(Array(value.utf8))
+        [0x10] + TestHeaderList.text(Array(name.utf8)) + TestHeaderList.text(Array(value.utf8))
     }
 
     @Test("4.2: a reduced table size is signalled before the next header")
@@ -38,7 +38,7 @@ struct CompressionTests {
     @Test("6.2.3: never-indexed and sensitive headers are sent never-indexed")
     func secrets() {
         let client = FramePeer()
-        client.send(FramePeer.section(1, Fields(FramePeer.request).block + Self.secret("x-key", "1")))
+        client.send(FramePeer.section(1, TestHeaderList(FramePeer.request).block + Self.secret("x-key", "1")))
         #expect(client.streams[0].stream?.secretNames == [Array("x-key".utf8)])
         client.streams[0].write(Self.answer)
         client.read()

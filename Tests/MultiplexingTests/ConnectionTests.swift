@@ -8,7 +8,7 @@ import Testing
 @Suite("HTTP/2 connections")
 struct ConnectionTests {
     /// Invalid frames and the expected error code for the connection or stream 1.
-    struct Wrong: Sendable, CustomTestStringConvertible {
+    struct InvalidFrames: Sendable, CustomTestStringConvertible {
         let name: String
         let code: Int
         let frames: [Frame]
@@ -22,7 +22,7 @@ struct ConnectionTests {
         }
     }
 
-    private static let block = Fields(FramePeer.request).block
+    private static let block = TestHeaderList(FramePeer.request).block
     private static let whole = FramePeer.section(1, block)
     private static let open = FramePeer.section(1, block, isLast: false)
 
@@ -34,60 +34,60 @@ struct ConnectionTests {
         frame(Frame.Kind.settings, 0, Frame.number(key, 2) + Frame.number(value, 4))
     }
 
-    static let connectionErrors: [Wrong] = [
-        Wrong("4.2: a frame larger than allowed", 6, open, frame(0, 1, [UInt8](repeating: 0, count: 16_385))),
-        Wrong("4.3: a block that is none", 9, FramePeer.section(1, [0xFF, 0xFF, 0xFF, 0xFF, 0xFF])),
-        Wrong("5.1: DATA on an idle stream", 1, frame(0, 1, [1])),
-        Wrong("5.1: RST_STREAM on an idle stream", 1, frame(3, 1, [0, 0, 0, 8])),
-        Wrong("5.1: WINDOW_UPDATE on an idle stream", 1, frame(8, 1, [0, 0, 0, 1])),
-        Wrong("5.1: CONTINUATION on an idle stream", 1, frame(9, 1, block, flags: 4)),
-        Wrong("5.1: DATA behind the end", 5, whole, frame(0, 1, [1])),
-        Wrong("5.1: HEADERS behind the end", 5, whole, whole),
-        Wrong("5.1.1: a stream with an even number", 1, FramePeer.section(2, block)),
-        Wrong("6.1: DATA on the connection", 1, frame(0, 0, [1])),
-        Wrong("6.1: more padding than frame", 1, open, frame(0, 1, [6, 1, 2], flags: 8)),
-        Wrong("6.2: HEADERS on the connection", 1, FramePeer.section(0, block)),
-        Wrong("6.2: HEADERS with more padding than frame", 1, frame(1, 1, [200] + block, flags: 13)),
-        Wrong("6.2: a frame within a section", 1, frame(1, 1, block, flags: 1), frame(6, 0, Frame.number(0, 8))),
-        Wrong("6.2: another stream within a section", 1, frame(1, 1, block, flags: 1), FramePeer.section(3, block)),
-        Wrong("6.3: PRIORITY on the connection", 1, frame(2, 0, [0, 0, 0, 0, 1])),
-        Wrong("6.4: RST_STREAM on the connection", 1, frame(3, 0, [0, 0, 0, 8])),
-        Wrong("6.4: RST_STREAM of another length", 6, whole, frame(3, 1, [0, 0, 8])),
-        Wrong("6.5: SETTINGS on a stream", 1, frame(4, 1)),
-        Wrong("6.5: SETTINGS of another length", 6, frame(4, 0, [0, 3, 0])),
-        Wrong("6.5: an acknowledgement with settings", 6, frame(4, 0, [0, 3, 0, 0, 0, 1], flags: 1)),
-        Wrong("6.5.2: ENABLE_PUSH of 2", 1, setting(2, 2)),
-        Wrong("6.5.2: INITIAL_WINDOW_SIZE of 2^31", 3, setting(4, 1 << 31)),
-        Wrong("6.5.2: MAX_FRAME_SIZE of 100", 1, setting(5, 100)),
-        Wrong("6.5.2: MAX_FRAME_SIZE of 2^24", 1, setting(5, 1 << 24)),
-        Wrong("6.6: PUSH_PROMISE of a client", 1, open, frame(5, 1, Frame.number(2, 4) + block, flags: 4)),
-        Wrong("6.7: PING on a stream", 1, frame(6, 1, Frame.number(0, 8))),
-        Wrong("6.7: PING of another length", 6, frame(6, 0, [1])),
-        Wrong("6.8: GOAWAY on a stream", 1, frame(7, 1, Frame.number(0, 8))),
-        Wrong("6.9: WINDOW_UPDATE of 0", 1, frame(8, 0, [0, 0, 0, 0])),
-        Wrong("6.9: WINDOW_UPDATE of another length", 6, frame(8, 0, [0, 0, 1])),
-        Wrong("6.9.1: a window beyond 2^31 - 1", 3, frame(8, 0, [0x7F, 0xFF, 0xFF, 0xFF])),
-        Wrong("6.10: CONTINUATION behind a whole section", 1, open, frame(9, 1, block, flags: 4)),
-        Wrong("HPACK 2.3.3: an index that is not there", 9, FramePeer.section(1, [0xFE])),
-        Wrong("HPACK 4.2: a table size behind a field", 9, FramePeer.section(1, block + [0x20])),
-        Wrong("HPACK 6.3: a table size beyond the limit", 9, FramePeer.section(1, [0x3F, 0xFF, 0xFF, 0x7F] + block)),
-        Wrong("HPACK 5.2: padding of a text beyond 7 bits", 9, FramePeer.section(1, block + [0, 0x82, 0x1F, 0xFF, 0])),
+    static let connectionErrors: [InvalidFrames] = [
+        InvalidFrames("4.2: a frame larger than allowed", 6, open, frame(0, 1, [UInt8](repeating: 0, count: 16_385))),
+        InvalidFrames("4.3: a block that is none", 9, FramePeer.section(1, [0xFF, 0xFF, 0xFF, 0xFF, 0xFF])),
+        InvalidFrames("5.1: DATA on an idle stream", 1, frame(0, 1, [1])),
+        InvalidFrames("5.1: RST_STREAM on an idle stream", 1, frame(3, 1, [0, 0, 0, 8])),
+        InvalidFrames("5.1: WINDOW_UPDATE on an idle stream", 1, frame(8, 1, [0, 0, 0, 1])),
+        InvalidFrames("5.1: CONTINUATION on an idle stream", 1, frame(9, 1, block, flags: 4)),
+        InvalidFrames("5.1: DATA behind the end", 5, whole, frame(0, 1, [1])),
+        InvalidFrames("5.1: HEADERS behind the end", 5, whole, whole),
+        InvalidFrames("5.1.1: a stream with an even number", 1, FramePeer.section(2, block)),
+        InvalidFrames("6.1: DATA on the connection", 1, frame(0, 0, [1])),
+        InvalidFrames("6.1: more padding than frame", 1, open, frame(0, 1, [6, 1, 2], flags: 8)),
+        InvalidFrames("6.2: HEADERS on the connection", 1, FramePeer.section(0, block)),
+        InvalidFrames("6.2: HEADERS with more padding than frame", 1, frame(1, 1, [200] + block, flags: 13)),
+        InvalidFrames("6.2: a frame within a section", 1, frame(1, 1, block, flags: 1), frame(6, 0, Frame.number(0, 8))),
+        InvalidFrames("6.2: another stream within a section", 1, frame(1, 1, block, flags: 1), FramePeer.section(3, block)),
+        InvalidFrames("6.3: PRIORITY on the connection", 1, frame(2, 0, [0, 0, 0, 0, 1])),
+        InvalidFrames("6.4: RST_STREAM on the connection", 1, frame(3, 0, [0, 0, 0, 8])),
+        InvalidFrames("6.4: RST_STREAM of another length", 6, whole, frame(3, 1, [0, 0, 8])),
+        InvalidFrames("6.5: SETTINGS on a stream", 1, frame(4, 1)),
+        InvalidFrames("6.5: SETTINGS of another length", 6, frame(4, 0, [0, 3, 0])),
+        InvalidFrames("6.5: an acknowledgement with settings", 6, frame(4, 0, [0, 3, 0, 0, 0, 1], flags: 1)),
+        InvalidFrames("6.5.2: ENABLE_PUSH of 2", 1, setting(2, 2)),
+        InvalidFrames("6.5.2: INITIAL_WINDOW_SIZE of 2^31", 3, setting(4, 1 << 31)),
+        InvalidFrames("6.5.2: MAX_FRAME_SIZE of 100", 1, setting(5, 100)),
+        InvalidFrames("6.5.2: MAX_FRAME_SIZE of 2^24", 1, setting(5, 1 << 24)),
+        InvalidFrames("6.6: PUSH_PROMISE of a client", 1, open, frame(5, 1, Frame.number(2, 4) + block, flags: 4)),
+        InvalidFrames("6.7: PING on a stream", 1, frame(6, 1, Frame.number(0, 8))),
+        InvalidFrames("6.7: PING of another length", 6, frame(6, 0, [1])),
+        InvalidFrames("6.8: GOAWAY on a stream", 1, frame(7, 1, Frame.number(0, 8))),
+        InvalidFrames("6.9: WINDOW_UPDATE of 0", 1, frame(8, 0, [0, 0, 0, 0])),
+        InvalidFrames("6.9: WINDOW_UPDATE of another length", 6, frame(8, 0, [0, 0, 1])),
+        InvalidFrames("6.9.1: a window beyond 2^31 - 1", 3, frame(8, 0, [0x7F, 0xFF, 0xFF, 0xFF])),
+        InvalidFrames("6.10: CONTINUATION behind a whole section", 1, open, frame(9, 1, block, flags: 4)),
+        InvalidFrames("HPACK 2.3.3: an index that is not there", 9, FramePeer.section(1, [0xFE])),
+        InvalidFrames("HPACK 4.2: a table size behind a field", 9, FramePeer.section(1, block + [0x20])),
+        InvalidFrames("HPACK 6.3: a table size beyond the limit", 9, FramePeer.section(1, [0x3F, 0xFF, 0xFF, 0x7F] + block)),
+        InvalidFrames("HPACK 5.2: padding of a text beyond 7 bits", 9, FramePeer.section(1, block + [0, 0x82, 0x1F, 0xFF, 0])),
     ]
 
     @Test("connection errors close the connection with the right code", arguments: connectionErrors)
-    func connectionError(_ wrong: Wrong) {
+    func connectionError(_ wrong: InvalidFrames) {
         let client = FramePeer()
         client.send(wrong.frames.flatMap(\.bytes))
         #expect(client.goodbye == wrong.code)
         #expect(client.session.isOver)
     }
 
-    static let streamErrors: [Wrong] = [
-        Wrong("6.9.1: a stream's window beyond 2^31 - 1", 3, whole, frame(8, 1, [0x7F, 0xFF, 0xFF, 0xFF]))
+    static let streamErrors: [InvalidFrames] = [
+        InvalidFrames("6.9.1: a stream's window beyond 2^31 - 1", 3, whole, frame(8, 1, [0x7F, 0xFF, 0xFF, 0xFF]))
     ]
 
     @Test("stream errors reset only their stream", arguments: streamErrors)
-    func streamError(_ wrong: Wrong) {
+    func streamError(_ wrong: InvalidFrames) {
         let client = FramePeer()
         client.send(wrong.frames.flatMap(\.bytes))
         #expect(client.answer(1).reset == wrong.code && client.goodbye == nil)

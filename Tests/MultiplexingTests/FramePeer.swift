@@ -4,14 +4,14 @@ import TestSupport
 @testable import Multiplexing
 
 /// A stream delegate that records inbound bytes and buffers the outbound body.
-final class TestStream: MessageStreamUser {
+final class TestStream: MessageStreamDelegate {
     /// The stream; nil until it is known.
     var stream: MessageStream?
     private(set) var text: [UInt8] = []
-    private(set) var news: StreamNews = []
+    private(set) var news: StreamEvents = []
     private var waiting: [UInt8] = []
     /// Called with the stream's events.
-    var changed: ((StreamNews) -> Void)?
+    var changed: ((StreamEvents) -> Void)?
 
     var waitingBytes: Int { self.waiting.count }
     var string: String { String(decoding: self.text, as: UTF8.self) }
@@ -23,7 +23,7 @@ final class TestStream: MessageStreamUser {
         self.waiting.removeFirst(target.count)
     }
 
-    func streamChanged(_ news: StreamNews) {
+    func streamChanged(_ news: StreamEvents) {
         self.news.formUnion(news)
         self.changed?(news)
     }
@@ -52,10 +52,10 @@ final class TestStream: MessageStreamUser {
 }
 
 /// A session together with a scripted peer that sends raw frames.
-final class FramePeer: StreamSessionUser {
+final class FramePeer: StreamSessionDelegate {
     /// The frames received on one stream.
-    struct Answer: Equatable {
-        var sections: [Fields] = []
+    struct ReceivedMessage: Equatable {
+        var sections: [TestHeaderList] = []
         var body: [UInt8] = []
         /// The code that the stream was reset with.
         var reset: Int?
@@ -75,12 +75,12 @@ final class FramePeer: StreamSessionUser {
     private(set) var streams: [TestStream] = []
     /// The connection-level frames that the session sent.
     private(set) var frames: [Frame] = []
-    private(set) var answers: [Int: Answer] = [:]
+    private(set) var answers: [Int: ReceivedMessage] = [:]
     /// Called when a request is complete.
     var serve: ((TestStream) -> Void)?
     /// Nanoseconds of the test's clock.
     var now: UInt64 = 1_000_000_000
-    let decoder = FieldDecoder()
+    let decoder = TestHPACKDecoder()
     private var unread: ArraySlice<UInt8> = []
     private var block: [UInt8] = []
     /// Whether the session has sent an invalid frame.
@@ -100,7 +100,7 @@ final class FramePeer: StreamSessionUser {
         sendsPreface: Bool = true
     ) {
         let configuration = HTTP2Configuration(serving: limits, streams: streams, takesTunnels: takesTunnels)
-        let workspace = SectionWorkspace(randomWord: { 0x0123_4567_89AB_CDEF })
+        let workspace = HeaderBufferPool(randomWord: { 0x0123_4567_89AB_CDEF })
         self.session = HTTP2Session(configuration, isSecure: true, workspace: workspace)
         self.session.user = self
         let payload = settings.flatMap { Frame.number($0.0, 2) + Frame.number($0.1, 4) }
@@ -110,9 +110,9 @@ final class FramePeer: StreamSessionUser {
     /// Acts as the backend of a client session.
     ///
     /// With `forwardsOutput`, the output is kept for another session.
-    init(asking limits: HeadLimits, window: Int = BodyWindow.fullSize, passesOn: Bool = false) {
+    init(asking limits: HeadLimits, window: Int = StreamReceiveWindow.fullSize, passesOn: Bool = false) {
         let configuration = HTTP2Configuration(asking: limits, window: window)
-        self.session = HTTP2Session(configuration, isSecure: false, workspace: SectionWorkspace(randomWord: { 0 }))
+        self.session = HTTP2Session(configuration, isSecure: false, workspace: HeaderBufferPool(randomWord: { 0 }))
         self.passesOn = passesOn
         self.read()
     }
@@ -121,7 +121,7 @@ final class FramePeer: StreamSessionUser {
     init(joining client: FramePeer) {
         let limits = HeadLimits(headerSize: 32_768, headerFields: 100)
         let configuration = HTTP2Configuration(serving: limits, streams: 100, takesTunnels: false)
-        self.session = HTTP2Session(configuration, isSecure: false, workspace: SectionWorkspace(randomWord: { 0 }))
+        self.session = HTTP2Session(configuration, isSecure: false, workspace: HeaderBufferPool(randomWord: { 0 }))
         self.session.user = self
         self.passesOn = true
     }
@@ -154,7 +154,7 @@ final class FramePeer: StreamSessionUser {
         return user
     }
 
-    func user(for stream: MessageStream) -> any MessageStreamUser {
+    func user(for stream: MessageStream) -> any MessageStreamDelegate {
         let user = TestStream()
         user.stream = stream
         self.streams.append(user)
@@ -205,26 +205,26 @@ final class FramePeer: StreamSessionUser {
         case Frame.Kind.headers, Frame.Kind.continuation:
             self.block += frame.payload
             if frame.type == Frame.Kind.headers, frame.isLast {
-                self.answers[frame.stream, default: Answer()].isComplete = true
+                self.answers[frame.stream, default: ReceivedMessage()].isComplete = true
             }
             guard frame.flags & 4 != 0 else { return }
             if let fields = try? self.decoder.decode(self.block) {
-                self.answers[frame.stream, default: Answer()].sections.append(fields)
+                self.answers[frame.stream, default: ReceivedMessage()].sections.append(fields)
             } else {
                 self.isUndecodable = true
             }
             self.block = []
         case Frame.Kind.data:
-            self.answers[frame.stream, default: Answer()].body += frame.payload
+            self.answers[frame.stream, default: ReceivedMessage()].body += frame.payload
             if frame.isLast { self.answers[frame.stream]?.isComplete = true }
-        case Frame.Kind.reset: self.answers[frame.stream, default: Answer()].reset = frame.number()
+        case Frame.Kind.reset: self.answers[frame.stream, default: ReceivedMessage()].reset = frame.number()
         default: self.frames.append(frame)
         }
     }
 
     /// Sends a header section.
     func begin(_ stream: Int, _ fields: [(String, String)] = request, isLast: Bool = true) {
-        self.send(Self.section(stream, Fields(fields).block, isLast: isLast))
+        self.send(Self.section(stream, TestHeaderList(fields).block, isLast: isLast))
     }
 
     /// A HEADERS frame with a whole block.
@@ -236,7 +236,7 @@ final class FramePeer: StreamSessionUser {
         self.send(Frame(type: Frame.Kind.data, flags: isLast ? 1 : 0, stream: stream, payload: Array(text.utf8)))
     }
 
-    func answer(_ stream: Int) -> Answer { self.answers[stream] ?? Answer() }
+    func answer(_ stream: Int) -> ReceivedMessage { self.answers[stream] ?? ReceivedMessage() }
 
     /// The error code of the last GOAWAY; nil while there was none.
     var goodbye: Int? { self.frames.last { $0.type == Frame.Kind.goAway }?.number(at: 4) }

@@ -5,7 +5,7 @@ import Testing
 @testable import Multiplexing
 
 /// Sends random valid and mutated frames to both ends of a connection.
-@Suite struct FrameTrials {
+@Suite struct FrameFuzzTests {
     private static let names = [
         "x-a", "cookie", "content-length", "te", "host", "X-B", "upgrade", ":path", "grpc-status", "",
     ]
@@ -13,11 +13,11 @@ import Testing
         "a", "1", "3", "trailers", "a.example", "b\r\nc: d", "é", "", " ", "\0", "application/grpc",
     ]
 
-    private static func section(_ maker: inout InputMaker, of client: Bool) -> [UInt8] {
-        maker.chance(10) ? maker.bytes(below: 60) : Fields(self.fields(&maker, of: client)).block
+    private static func section(_ maker: inout FuzzInputGenerator, of client: Bool) -> [UInt8] {
+        maker.chance(10) ? maker.bytes(below: 60) : TestHeaderList(self.fields(&maker, of: client)).block
     }
 
-    static func fields(_ maker: inout InputMaker, of client: Bool) -> [(String, String)] {
+    static func fields(_ maker: inout FuzzInputGenerator, of client: Bool) -> [(String, String)] {
         var fields: [(String, String)] =
             client ? FramePeer.request : [(":status", maker.element(["200", "204", "103", "99"]))]
         if client, maker.chance(30) {
@@ -32,7 +32,7 @@ import Testing
     }
 
     /// A random, plausible frame.
-    private static func frame(_ maker: inout InputMaker, of client: Bool, stream last: inout Int) -> Frame {
+    private static func frame(_ maker: inout FuzzInputGenerator, of client: Bool, stream last: inout Int) -> Frame {
         if client, maker.chance(20) { last += 2 }
         let stream = maker.chance(85) ? max(1, last - 2 * maker.below(4)) : maker.below(12)
         let flags: UInt8 = (maker.chance(40) ? 1 : 0) | (maker.chance(5) ? UInt8(truncatingIfNeeded: maker.next()) : 0)
@@ -55,7 +55,7 @@ import Testing
     }
 
     /// Performs a random delegate action.
-    static func use(_ user: TestStream, _ maker: inout InputMaker) {
+    static func use(_ user: TestStream, _ maker: inout FuzzInputGenerator) {
         switch maker.below(12) {
         case 0: user.stream?.textWasUsed()
         case 1: user.stream?.leave()
@@ -186,7 +186,7 @@ import Testing
     }
 
     /// A random message without its first lines.
-    private static func message(_ maker: inout InputMaker) -> String {
+    private static func message(_ maker: inout FuzzInputGenerator) -> String {
         var fields = ""
         for index in 0..<maker.below(5) {
             fields += "X-\(index): c\(maker.text(of: ["a", "é", " b", ","], below: 9))c\r\n"

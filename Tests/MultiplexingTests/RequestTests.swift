@@ -9,7 +9,7 @@ struct RequestTests {
     static let line = FramePeer.request
 
     /// The translated request, or its error.
-    private func outcome(_ fields: [(String, String)], isLast: Bool = true) -> (text: String, fault: SectionFault?) {
+    private func outcome(_ fields: [(String, String)], isLast: Bool = true) -> (text: String, fault: HeaderSectionError?) {
         let client = FramePeer()
         client.begin(1, fields, isLast: isLast)
         return (client.streams.first?.string ?? "", client.streams.first?.stream?.fault?.rule)
@@ -75,20 +75,20 @@ struct RequestTests {
     }
 
     /// A header section that must be rejected.
-    struct Refused: Sendable, CustomTestStringConvertible {
-        let fault: SectionFault
+    struct InvalidSection: Sendable, CustomTestStringConvertible {
+        let fault: HeaderSectionError
         let fields: [(String, String)]
 
         var testDescription: String { "\(self.fault): \(self.fields.suffix(2))" }
 
         /// A valid section followed by extra headers.
-        init(_ fault: SectionFault, _ more: (String, String)...) {
+        init(_ fault: HeaderSectionError, _ more: (String, String)...) {
             self.fault = fault
             self.fields = RequestTests.line + more
         }
 
         /// A valid section with one pseudo-header changed or removed.
-        init(_ fault: SectionFault, _ name: String, is value: String?) {
+        init(_ fault: HeaderSectionError, _ name: String, is value: String?) {
             self.fault = fault
             self.fields = RequestTests.line.compactMap { field in
                 if field.0 != name { field } else if let value { (name, value) } else { nil }
@@ -96,45 +96,45 @@ struct RequestTests {
         }
 
         /// A valid section preceded by another header.
-        init(_ fault: SectionFault, first: (String, String)) {
+        init(_ fault: HeaderSectionError, first: (String, String)) {
             self.fault = fault
             self.fields = [first] + RequestTests.line
         }
     }
 
-    static let refused: [Refused] = [
-        Refused(.malformedName, ("X-A", "1")), Refused(.malformedName, ("", "1")),
-        Refused(.malformedName, ("x a", "1")),
-        Refused(.malformedName, ("x\r\ny", "1")), Refused(.malformedName, ("x:", "1")),
-        Refused(.malformedValue, ("x", "1\r\nhost: b")), Refused(.malformedValue, ("x", "1\n")),
-        Refused(.malformedValue, ("x", "a\0b")), Refused(.malformedValue, ("x", " 1")),
-        Refused(.malformedValue, ("x", "1\t")),
-        Refused(.connectionField, ("connection", "close")), Refused(.connectionField, ("keep-alive", "1")),
-        Refused(.connectionField, ("proxy-connection", "close")), Refused(.connectionField, ("upgrade", "h2c")),
-        Refused(.connectionField, ("transfer-encoding", "chunked")), Refused(.connectionField, ("te", "gzip")),
-        Refused(.connectionField, ("te", "trailers, gzip")), Refused(.differingHosts, ("host", "b.example")),
-        Refused(.malformedLength, ("content-length", "+1")), Refused(.malformedLength, ("content-length", "1, 1")),
-        Refused(.malformedLength, ("content-length", "")), Refused(.malformedLength, ("content-length", "1")),
-        Refused(.malformedLength, ("content-length", "0"), ("content-length", "0")),
-        Refused(.malformedLength, ("content-length", "99999999999999999999")),
-        Refused(.unknownPseudoField, (":status", "200")), Refused(.unknownPseudoField, (":protocol", "websocket")),
-        Refused(.repeatedPseudoField, (":path", "/")), Refused(.repeatedPseudoField, (":authority", "b")),
-        Refused(.missingPseudoField, first: ("x", "1")), Refused(.misplacedPseudoField, ("x", "1"), (":path", "/")),
-        Refused(.missingPseudoField, ":method", is: nil), Refused(.missingPseudoField, ":scheme", is: nil),
-        Refused(.missingPseudoField, ":path", is: nil), Refused(.missingPseudoField, ":authority", is: ""),
-        Refused(.malformedMethod, ":method", is: "GET / HTTP/1.1"), Refused(.malformedMethod, ":method", is: ""),
-        Refused(.malformedPath, ":path", is: "/ HTTP/1.1"), Refused(.malformedPath, ":path", is: ""),
-        Refused(.malformedPath, ":path", is: "http://b/"), Refused(.malformedPath, ":path", is: "*"),
-        Refused(.malformedPath, ":path", is: "/#a"), Refused(.malformedPath, ":path", is: "x"),
-        Refused(.malformedValue, ":path", is: "/\r\nx: 1"), Refused(.unknownScheme, ":scheme", is: "ftp"),
-        Refused(.connectUnsupported, ":method", is: "CONNECT"),
+    static let refused: [InvalidSection] = [
+        InvalidSection(.malformedName, ("X-A", "1")), InvalidSection(.malformedName, ("", "1")),
+        InvalidSection(.malformedName, ("x a", "1")),
+        InvalidSection(.malformedName, ("x\r\ny", "1")), InvalidSection(.malformedName, ("x:", "1")),
+        InvalidSection(.malformedValue, ("x", "1\r\nhost: b")), InvalidSection(.malformedValue, ("x", "1\n")),
+        InvalidSection(.malformedValue, ("x", "a\0b")), InvalidSection(.malformedValue, ("x", " 1")),
+        InvalidSection(.malformedValue, ("x", "1\t")),
+        InvalidSection(.connectionField, ("connection", "close")), InvalidSection(.connectionField, ("keep-alive", "1")),
+        InvalidSection(.connectionField, ("proxy-connection", "close")), InvalidSection(.connectionField, ("upgrade", "h2c")),
+        InvalidSection(.connectionField, ("transfer-encoding", "chunked")), InvalidSection(.connectionField, ("te", "gzip")),
+        InvalidSection(.connectionField, ("te", "trailers, gzip")), InvalidSection(.differingHosts, ("host", "b.example")),
+        InvalidSection(.malformedLength, ("content-length", "+1")), InvalidSection(.malformedLength, ("content-length", "1, 1")),
+        InvalidSection(.malformedLength, ("content-length", "")), InvalidSection(.malformedLength, ("content-length", "1")),
+        InvalidSection(.malformedLength, ("content-length", "0"), ("content-length", "0")),
+        InvalidSection(.malformedLength, ("content-length", "99999999999999999999")),
+        InvalidSection(.unknownPseudoField, (":status", "200")), InvalidSection(.unknownPseudoField, (":protocol", "websocket")),
+        InvalidSection(.repeatedPseudoField, (":path", "/")), InvalidSection(.repeatedPseudoField, (":authority", "b")),
+        InvalidSection(.missingPseudoField, first: ("x", "1")), InvalidSection(.misplacedPseudoField, ("x", "1"), (":path", "/")),
+        InvalidSection(.missingPseudoField, ":method", is: nil), InvalidSection(.missingPseudoField, ":scheme", is: nil),
+        InvalidSection(.missingPseudoField, ":path", is: nil), InvalidSection(.missingPseudoField, ":authority", is: ""),
+        InvalidSection(.malformedMethod, ":method", is: "GET / HTTP/1.1"), InvalidSection(.malformedMethod, ":method", is: ""),
+        InvalidSection(.malformedPath, ":path", is: "/ HTTP/1.1"), InvalidSection(.malformedPath, ":path", is: ""),
+        InvalidSection(.malformedPath, ":path", is: "http://b/"), InvalidSection(.malformedPath, ":path", is: "*"),
+        InvalidSection(.malformedPath, ":path", is: "/#a"), InvalidSection(.malformedPath, ":path", is: "x"),
+        InvalidSection(.malformedValue, ":path", is: "/\r\nx: 1"), InvalidSection(.unknownScheme, ":scheme", is: "ftp"),
+        InvalidSection(.connectUnsupported, ":method", is: "CONNECT"),
     ]
 
     @Test(
         "a malformed request gets a response and PROTOCOL_ERROR, and the connection stays open",
         arguments: refused
     )
-    func malformed(_ refused: Refused) {
+    func malformed(_ refused: InvalidSection) {
         let client = FramePeer()
         client.begin(1, refused.fields)
         #expect(client.streams[0].stream?.fault?.rule == refused.fault)
@@ -150,8 +150,8 @@ struct RequestTests {
     func bytes() {
         let client = FramePeer()
         let value: [UInt8] = [0x63, 0xE9, 0xC3, 0xA9, 0x09, 0xFF]
-        var block: [UInt8] = Fields(Self.line).block
-        for part in [[0], Fields.text([0x78]), Fields.text(value)] as [[UInt8]] { block += part }
+        var block: [UInt8] = TestHeaderList(Self.line).block
+        for part in [[0], TestHeaderList.text([0x78]), TestHeaderList.text(value)] as [[UInt8]] { block += part }
         client.send(FramePeer.section(1, block))
         let field: [UInt8] = Array("x: ".utf8) + value + Array("\r\n\r\n".utf8)
         #expect(Array(client.streams[0].text.suffix(13)) == field)
@@ -162,7 +162,7 @@ struct RequestTests {
         let client = FramePeer(limits: HeadLimits(headerSize: 2_048, headerFields: 10))
         for stream in [1, 3] {
             let more = (0..<100).map { ("x-\($0)", String(repeating: "a", count: 300)) }
-            let block = Fields(Self.line + more).block
+            let block = TestHeaderList(Self.line + more).block
             client.send(
                 Frame(type: Frame.Kind.headers, flags: 1, stream: stream, payload: Array(block.prefix(16_384))),
                 Frame(type: Frame.Kind.continuation, flags: 4, stream: stream, payload: Array(block.dropFirst(16_384)))

@@ -73,7 +73,7 @@ struct ResponseTests {
 
     @Test("malformed responses are rejected")
     func malformed() {
-        let refused: [(SectionFault, [(String, String)])] = [
+        let refused: [(HeaderSectionError, [(String, String)])] = [
             (.missingPseudoField, []), (.missingPseudoField, [("x", "1"), (":status", "200")]),
             (.malformedStatus, [(":status", "20")]), (.malformedStatus, [(":status", "+20")]),
             (.malformedStatus, [(":status", "099")]), (.malformedStatus, [(":status", "101")]),
@@ -100,7 +100,7 @@ struct ResponseTests {
             backend.begin(1, [(":status", "200")], isLast: false)
             var fields = (0..<kilobytes).map { ("x-\($0)-bin", String(repeating: "QUJD", count: 250)) }
             fields += [("grpc-status", "3"), ("grpc-message", kilobytes == 100 ? long : "bad")]
-            var block = Fields(fields).block[...]
+            var block = TestHeaderList(fields).block[...]
             var type = Frame.Kind.headers
             repeat {
                 let part = block.prefix(16_384)

@@ -5,14 +5,14 @@ import Testing
 @testable import Multiplexing
 
 @Suite("Translating HTTP/1.1 to frames")
-struct WrittenMessageTests {
+struct OutboundMessageParserTests {
     /// The frames that a client receives for a response written in parts.
     private func answer(
         _ pieces: [String],
         to method: String = "GET",
         _ more: (String, String)...,
         whole: Bool = true
-    ) -> (answer: FramePeer.Answer, isTaken: Bool) {
+    ) -> (answer: FramePeer.ReceivedMessage, isTaken: Bool) {
         let client = FramePeer()
         let fields = [(":method", method)] + FramePeer.request.dropFirst() + more
         client.begin(1, fields, isLast: whole)
@@ -22,7 +22,7 @@ struct WrittenMessageTests {
         return (client.answer(1), isTaken)
     }
 
-    private static func text(_ fields: Fields?) -> String {
+    private static func text(_ fields: TestHeaderList?) -> String {
         (fields.map { $0.map { "\($0.name)=\($0.value)" } } ?? []).joined(separator: " ")
     }
 
@@ -135,7 +135,7 @@ struct WrittenMessageTests {
 
     // MARK: Requests
 
-    private func asked(_ text: String) -> FramePeer.Answer {
+    private func asked(_ text: String) -> FramePeer.ReceivedMessage {
         let backend = FramePeer(asking: HeadLimits(headerSize: 65_536, headerFields: 200))
         backend.send(Frame(type: Frame.Kind.settings))
         _ = backend.ask(text)

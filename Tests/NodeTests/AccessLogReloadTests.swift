@@ -23,11 +23,11 @@ struct AccessLogReloadTests {
 
     @Test("a reload changes path and format, and in-flight requests are logged with the old ones")
     func changes() async throws {
-        let gate = Gate()
+        let gate = ThreadLatch()
         let backend = try Backend { connection in
             while let request = try connection.request() {
                 if request.target == "/slow" { try gate.pass() }
-                try connection.send(Answer.ok())
+                try connection.send(RawResponse.ok())
             }
         }
         let directory = try PrivateDirectory()

@@ -66,7 +66,7 @@ struct AccessLogTests {
 
     @Test("a line describes its exchange")
     func line() async throws {
-        let whole = Answer.ok("hello", "Date: now")
+        let whole = RawResponse.ok("hello", "Date: now")
         let lines = try await lines(.answering(whole)) { node in
             let client = try node.client()
             let answer = try client.exchange(Request.with("POST", "/a?b=\"c\"\\", body: "12345678"))
@@ -103,16 +103,16 @@ struct AccessLogTests {
 
     @Test("a line has the assigned request ID and the TLS version")
     func nameAndTLS() async throws {
-        let authority = try Authority()
+        let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         let issued = try authority.issue("a", "DNS:a.example")
         let backend = try Backend.answering()
         let routes = "routes: [{request_headers: {set: {X-Request-ID: \"${request_id}\"}}, pool: main}]"
         let tls = "tls: {certificates: [\(issued.yaml)]}"
         let lines = try await lines(backend, listener: tls, routes: routes) { node in
-            let client = try SecureClient(node.port, ["-tls1_2"])
+            let client = try OpenSSLClient(node.port, ["-tls1_2"])
             #expect(try client.get().status == 200)
-            #expect(try SecureClient(node.port, ["-tls1_3"]).get().status == 200)
+            #expect(try OpenSSLClient(node.port, ["-tls1_3"]).get().status == 200)
         }
         #expect(lines.map(\.tls_version) == ["TLSv1.2", "TLSv1.3"])
         #expect(lines.map(\.request_id) == backend.requests.map { $0["x-request-id"] })
@@ -245,7 +245,7 @@ struct AccessLogTests {
         let backend = try Backend { connection in
             while try connection.request() != nil {
                 if connection.index == 0, connection.record.now.requests.count == 2 { return }
-                try connection.send(Answer.ok())
+                try connection.send(RawResponse.ok())
             }
         }
         let lines = try await lines(backend) { node in

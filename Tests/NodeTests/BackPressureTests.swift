@@ -75,7 +75,7 @@ struct BackPressureTests {
     }
 
     /// The kind of data that the client does not read.
-    enum Unanswered: CaseIterable {
+    enum UnreadByClient: CaseIterable {
         case body
         case tunnel
         case framedTunnel
@@ -85,9 +85,9 @@ struct BackPressureTests {
 
     @Test(
         "a client that stops reading blocks its backend, and eventually gets everything",
-        arguments: Unanswered.allCases
+        arguments: UnreadByClient.allCases
     )
-    func slowClient(unread: Unanswered) async throws {
+    func slowClient(unread: UnreadByClient) async throws {
         let isTunnel = unread == .tunnel || unread == .framedTunnel
         let stalled = Monitor<Int?>(nil)
         let backend = try Backend { connection in
@@ -109,7 +109,7 @@ struct BackPressureTests {
     }
 
     /// The kind of data that the backend does not read.
-    enum Unread: CaseIterable {
+    enum UnreadByBackend: CaseIterable {
         case body
         /// Bytes sent before the backend switches protocols.
         case earlyBytes
@@ -121,10 +121,10 @@ struct BackPressureTests {
 
     @Test(
         "a backend that stops reading blocks its client, and eventually gets everything",
-        arguments: Unread.allCases
+        arguments: UnreadByBackend.allCases
     )
-    func slowBackend(unread: Unread) async throws {
-        let gate = Gate()
+    func slowBackend(unread: UnreadByBackend) async throws {
+        let gate = ThreadLatch()
         let isIntact = Monitor<Bool?>(nil)
         let backend = try Backend { connection in
             TestSocket.set(SO_RCVBUF, to: CInt(Self.receiveBuffer), on: connection.stream.descriptor)
@@ -134,7 +134,7 @@ struct BackPressureTests {
             if unread == .earlyBytes { try connection.send(WebSocket.answer(to: request)) }
             let result = try Self.receiveAll(connection.stream)
             isIntact.update { $0 = result }
-            try connection.send(Answer.ok())
+            try connection.send(RawResponse.ok())
         }
         try await withNode(before: backend, isFramed: unread == .framedTunnel, isStream: unread == .stream) { node in
             let client = try node.client()
@@ -166,7 +166,7 @@ struct BackPressureTests {
 
     @Test("a client that pipelines endlessly without reading is blocked")
     func endlessPipelining() async throws {
-        try await serve(.answering(Answer.ok(String(repeating: "x", count: 8_000)))) { node in
+        try await serve(.answering(RawResponse.ok(String(repeating: "x", count: 8_000)))) { node in
             let client = try Client(node.endpoint, receiveBuffer: Self.receiveBuffer)
             TestSocket.set(SO_SNDBUF, to: 1 << 16, on: client.stream.descriptor)
             let request = Request.get("/", "X-Long: \(String(repeating: "x", count: 4_000))")
@@ -224,7 +224,7 @@ struct BackPressureTests {
             while let request = try connection.head() {
                 if request.target == "/upload" {
                     _ = try connection.stream.read(upload.count)
-                    try connection.send(Answer.ok("taken"))
+                    try connection.send(RawResponse.ok("taken"))
                 } else {
                     try connection.send("HTTP/1.1 200 OK\r\nContent-Length: \(Self.total)\r\n\r\n")
                     try Self.sendAll(connection.stream, stalled: stalled)
@@ -232,16 +232,16 @@ struct BackPressureTests {
             }
         }
         try await serve(backend) { (node: RunningNode) async throws in
-            let client = try FrameClient(
+            let client = try RawHTTP2Peer(
                 node.endpoint,
                 settings: [4: Int(Int32.max)],
                 receiveBuffer: Self.receiveBuffer
             )
             try client.grantAll()
-            let download = try client.begin(FrameClient.request("GET", "/download"))
+            let download = try client.begin(RawHTTP2Peer.request("GET", "/download"))
             try stalled.wait("the end of all room") { $0 != nil }
             let length = ("content-length", "\(upload.count)")
-            let stream = try client.begin(FrameClient.request("POST", "/upload", length), isLast: false)
+            let stream = try client.begin(RawHTTP2Peer.request("POST", "/upload", length), isLast: false)
             // Enough to trigger a window update, which is queued behind the download and so arrives too late to help.
             try client.sendAll(Array(upload.dropLast(1_000)), on: stream)
             try backend.record.wait("most of the upload") { $0.byteCount > upload.count - 1_000 }

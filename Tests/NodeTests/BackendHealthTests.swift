@@ -5,14 +5,14 @@ import Testing
 @Suite("Backend health checks")
 struct BackendHealthTests {
     /// A backend whose status for `/health` and other paths the test controls.
-    private final class Moody: Sendable {
+    private final class SwitchableBackend: Sendable {
         let status = Monitor(200)
         let backend: Backend
 
         init() throws {
             let status = self.status
             backend = try Backend { connection in
-                while try connection.request() != nil { try connection.send(Answer.status("\(status.now) Mood")) }
+                while try connection.request() != nil { try connection.send(RawResponse.status("\(status.now) Mood")) }
             }
         }
 
@@ -29,7 +29,7 @@ struct BackendHealthTests {
 
     @Test("five failures in a row eject a backend, and the others take over")
     func ejection() async throws {
-        let (bad, good) = (try Moody(), try Moody())
+        let (bad, good) = (try SwitchableBackend(), try SwitchableBackend())
         bad.status.update { $0 = 503 }
         try await serve(
             bad.backend,
@@ -56,7 +56,7 @@ struct BackendHealthTests {
 
     @Test("four failures followed by a success cause no ejection")
     func failuresNotInARow() async throws {
-        let (moody, other) = (try Moody(), try Moody())
+        let (moody, other) = (try SwitchableBackend(), try SwitchableBackend())
         try await serve(moody.backend, other.backend) { node in
             let client = try node.client()
             for round in 0..<50 {
@@ -69,7 +69,7 @@ struct BackendHealthTests {
 
     @Test("an ejected backend returns after its time")
     func ejectionEnds() async throws {
-        let (bad, good) = (try Moody(), try Moody())
+        let (bad, good) = (try SwitchableBackend(), try SwitchableBackend())
         bad.status.update { $0 = 503 }
         try await serve(bad.backend, good.backend, pool: "passive_health: {base_ejection: 300ms}") { node in
             let client = try node.client()
@@ -86,7 +86,7 @@ struct BackendHealthTests {
 
     @Test("no more than the allowed fraction of a pool is ejected")
     func ejectionLimit() async throws {
-        let backends = [try Moody(), try Moody()]
+        let backends = [try SwitchableBackend(), try SwitchableBackend()]
         for moody in backends { moody.status.update { $0 = 504 } }
         try await serve(backends[0].backend, backends[1].backend) { node in
             let client = try node.client()
@@ -98,7 +98,7 @@ struct BackendHealthTests {
     @Test("the last usable backend does not stay ejected, whether the other is drained before or after")
     func lastOne() async throws {
         for drainsFirst in [true, false] {
-            let (bad, drained) = (try Moody(), try Moody())
+            let (bad, drained) = (try SwitchableBackend(), try SwitchableBackend())
             bad.status.update { $0 = 504 }
             let keys = "passive_health: {base_ejection: 1h, max_ejection: 1h}"
             try await serve(bad.backend, drained.backend, pool: keys, rest: "admin: {address: \"127.0.0.1:0\"}") {
@@ -122,7 +122,7 @@ struct BackendHealthTests {
 
     @Test("refused connections eject a backend too")
     func connectFailuresEject() async throws {
-        let (gone, good) = (try Moody(), try Moody())
+        let (gone, good) = (try SwitchableBackend(), try SwitchableBackend())
         try await serve(
             gone.backend,
             good.backend,
@@ -139,7 +139,7 @@ struct BackendHealthTests {
 
     @Test("a backend is down after three failed checks and up after one success")
     func activeChecks() async throws {
-        let (moody, other) = (try Moody(), try Moody())
+        let (moody, other) = (try SwitchableBackend(), try SwitchableBackend())
         let check = "health_check: {path: /health, interval: 30ms, timeout: 5s}\npassive_health: off"
         try await serve(moody.backend, other.backend, pool: check) { node in
             try await node.untilReady()
@@ -163,11 +163,11 @@ struct BackendHealthTests {
 
     @Test("a backend is not used before its first check has ended")
     func uncheckedIsUnused() async throws {
-        let gate = Gate()
+        let gate = ThreadLatch()
         let backend = try Backend { connection in
             while let request = try connection.request() {
                 if request.target == "/health" { try gate.pass() }
-                try connection.send(Answer.ok())
+                try connection.send(RawResponse.ok())
             }
         }
         try await serve(backend, pool: "health_check: {path: /health, timeout: 20s}") { node in
@@ -183,13 +183,13 @@ struct BackendHealthTests {
 
     @Test("a backend that a reload adds is not used before its first check has ended")
     func newcomerIsUnused() async throws {
-        let gate = Gate()
+        let gate = ThreadLatch()
         let (old, new) = (
             try Backend.answering(),
             try Backend { connection in
                 while let request = try connection.request() {
                     if request.target == "/health" { try gate.pass() }
-                    try connection.send(Answer.ok())
+                    try connection.send(RawResponse.ok())
                 }
             }
         )
@@ -229,7 +229,7 @@ struct BackendHealthTests {
 
     @Test("a check uses the configured path and host")
     func checkRequest() async throws {
-        let backend = try Backend.answering(Answer.status("204 No Content"))
+        let backend = try Backend.answering(RawResponse.status("204 No Content"))
         let check =
             "health_check: {path: \"/up?x=1\", host: app.example, expected_statuses: [\"200-299\"], interval: 20ms}"
         try await serve(backend, pool: check) { node in

@@ -45,11 +45,11 @@ struct BalancingTests {
 
     @Test("least connections avoids a busy backend")
     func leastConnections() async throws {
-        let gate = Gate()
+        let gate = ThreadLatch()
         let script: Backend.Script = { connection in
             while let request = try connection.request() {
                 if request.target == "/held" { try gate.pass() }
-                try connection.send(Answer.ok())
+                try connection.send(RawResponse.ok())
             }
         }
         let backends = [try Backend(script), try Backend(script)]
@@ -70,7 +70,7 @@ struct BalancingTests {
 
     @Test("a client's address always leads to the same backend")
     func ipHash() async throws {
-        let backends = try (0..<4).map { number in try Backend.answering(Answer.ok("\(number)")) }
+        let backends = try (0..<4).map { number in try Backend.answering(RawResponse.ok("\(number)")) }
         let list = backends.map { "\"\($0.address)\"" }
         try await serve(yaml: yaml("algorithm: ip_hash", list), stopping: backends) { node in
             var used: Set<String> = []
@@ -94,7 +94,7 @@ struct BalancingTests {
         ]
     )
     func keyed(algorithm: String, key: String) async throws {
-        let backends = try (0..<4).map { number in try Backend.answering(Answer.ok("\(number)")) }
+        let backends = try (0..<4).map { number in try Backend.answering(RawResponse.ok("\(number)")) }
         let list = backends.map { "\"\($0.address)\"" }
         let pool = "algorithm: \(algorithm)\n    hash_key: \(key)"
         try await serve(yaml: yaml(pool, list), stopping: backends) { node in
@@ -115,7 +115,7 @@ struct BalancingTests {
 
     @Test("keys of a backend that is down are served by others, and come back")
     func keyedAroundAFailure() async throws {
-        let backends = try (0..<3).map { number in try Backend.answering(Answer.ok("\(number)")) }
+        let backends = try (0..<3).map { number in try Backend.answering(RawResponse.ok("\(number)")) }
         let list = backends.map { "\"\($0.address)\"" }
         let pool = "algorithm: consistent_hash\n    hash_key: {header: X-User}"
         try await serve(yaml: yaml(pool, list), stopping: backends) { node in
@@ -135,7 +135,7 @@ struct BalancingTests {
         let backend = try Backend { connection in
             while let request = try connection.request(), let number = Int(request.target.dropFirst()) {
                 try turns.wait("its turn") { $0 > number }
-                try connection.send(Answer.ok(request.target))
+                try connection.send(RawResponse.ok(request.target))
             }
         }
         let list = ["{address: \"\(backend.address)\", max_connections: 2}"]
@@ -164,11 +164,11 @@ struct BalancingTests {
 
     @Test("a waiting client that goes away leaves the queue")
     func waitingClientGone() async throws {
-        let gate = Gate()
+        let gate = ThreadLatch()
         let backend = try Backend { connection in
             while try connection.request() != nil {
                 try gate.pass()
-                try connection.send(Answer.ok())
+                try connection.send(RawResponse.ok())
             }
         }
         let list = ["{address: \"\(backend.address)\", max_connections: 1}"]

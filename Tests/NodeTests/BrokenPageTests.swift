@@ -7,7 +7,7 @@ import Testing
 @Suite("Broken pages")
 struct BrokenPageTests {
     /// How a backend fails on `/broken`.
-    enum Fault: String, CaseIterable {
+    enum FailureMode: String, CaseIterable {
         case status500 = "500 No"
         case status501 = "501 No"
         case status502 = "502 No"
@@ -27,19 +27,19 @@ struct BrokenPageTests {
                 try connection.send("HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nhalf")
                 connection.waitForEnd()
             case .garbage: try connection.send("what?\r\n\r\n")
-            default: try connection.send(Answer.status(rawValue))
+            default: try connection.send(RawResponse.status(rawValue))
             }
         }
     }
 
     /// A backend on which every path below `/broken` fails.
-    private func backend(_ fault: Fault) throws -> Backend {
+    private func backend(_ fault: FailureMode) throws -> Backend {
         try Backend { connection in
             while let request = try connection.request() {
                 if request.target.hasPrefix("/broken") {
                     try fault.answer(connection)
                 } else {
-                    try connection.send(Answer.ok())
+                    try connection.send(RawResponse.ok())
                 }
             }
         }
@@ -82,8 +82,8 @@ struct BrokenPageTests {
         while try await ejections(node, backends) == 0 { try #require(ContinuousClock.now < end) }
     }
 
-    @Test("one client reloading a broken page causes no ejection, however it fails", arguments: Fault.allCases)
-    func reloads(fault: Fault) async throws {
+    @Test("one client reloading a broken page causes no ejection, however it fails", arguments: FailureMode.allCases)
+    func reloads(fault: FailureMode) async throws {
         let backends = [try backend(fault), try backend(fault)]
         let patience = fault == .silence || fault == .half ? "50ms" : "20s"
         try await serve(yaml: yaml(backends, patience: patience), stopping: backends) { node async throws in
@@ -137,9 +137,9 @@ struct BrokenPageTests {
     @Test(
         "502, 503, 504 and missing responses on many pages eject a backend, and other statuses do not",
         // A response with a valid head resets the failure streak.
-        arguments: Fault.allCases.filter { $0 != .half }
+        arguments: FailureMode.allCases.filter { $0 != .half }
     )
-    func counted(fault: Fault) async throws {
+    func counted(fault: FailureMode) async throws {
         let backends = [try backend(fault), try backend(fault)]
         let patience = fault == .silence ? "50ms" : "20s"
         try await serve(yaml: yaml(backends, patience: patience), stopping: backends) { node in

@@ -8,7 +8,7 @@ struct ClusterHealthTests {
     private func backend() throws -> Backend {
         try Backend { connection in
             while let request = try connection.request() {
-                try connection.send(request.target == "/missing" ? Answer.status("404 Not Found") : Answer.ok())
+                try connection.send(request.target == "/missing" ? RawResponse.status("404 Not Found") : RawResponse.ok())
             }
         }
     }

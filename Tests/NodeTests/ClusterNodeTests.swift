@@ -66,11 +66,11 @@ struct ClusterNodeTests {
 
     @Test("a new node with a critical pool is ready only after it has reached a backend itself")
     func reachCriticalPool() async throws {
-        let gate = Gate()
+        let gate = ThreadLatch()
         let backend = try Backend { connection in
             while let request = try connection.request() {
                 if request.target == "/gated" { try gate.pass() }
-                try connection.send(Answer.ok())
+                try connection.send(RawResponse.ok())
             }
         }
         func pools(_ path: String) -> String {
@@ -232,7 +232,7 @@ struct ClusterNodeTests {
             try await one.until(#"apus_cluster_members{state="alive"}"#, is: 2)
             #expect(try await one.put("/v1/pools/main/backends/b0", #"{"weight": 7}"#).status == 200)
             try await two.until("apus_cluster_overrides", is: 1)
-            let families = try Exposition(try await one.admin("/metrics").text).families
+            let families = try ParsedMetrics(try await one.admin("/metrics").text).families
             let types = families.filter { $0.key.hasPrefix("apus_cluster_") }.mapValues(\.type)
             #expect(
                 types == [
@@ -267,7 +267,7 @@ struct ClusterNodeTests {
                 }
             }
             // Counters never decrease.
-            let later = try Exposition(try await one.admin("/metrics").text).families
+            let later = try ParsedMetrics(try await one.admin("/metrics").text).families
             for family in families.values where family.type == "counter" {
                 for (series, before) in family.samples {
                     #expect((later.values.lazy.compactMap { $0.samples[series] }.first ?? -1) >= before)
@@ -276,7 +276,7 @@ struct ClusterNodeTests {
             await two.beginEnd()
             try two.untilEnded()
             try await one.until(#"apus_cluster_members{state="left"}"#, is: 1)
-            let last = try Exposition(try await one.admin("/metrics").text).families
+            let last = try ParsedMetrics(try await one.admin("/metrics").text).families
             #expect(last["apus_cluster_view_age_seconds"] == nil)
         }
     }

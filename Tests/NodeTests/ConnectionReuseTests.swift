@@ -29,7 +29,7 @@ struct ConnectionReuseTests {
 
     @Test("Connection: close from a backend does not close the client's connection")
     func backendSaysClose() async throws {
-        let backend = try Backend.answering(Answer.ok("ok", "Connection: close"))
+        let backend = try Backend.answering(RawResponse.ok("ok", "Connection: close"))
         try await serve(backend) { node in
             let client = try node.client()
             for _ in 0..<3 {
@@ -55,7 +55,7 @@ struct ConnectionReuseTests {
     func closedWhileIdle() async throws {
         let backend = try Backend { connection in
             _ = try connection.request()
-            try connection.send(Answer.ok("\(connection.index)"))
+            try connection.send(RawResponse.ok("\(connection.index)"))
             connection.finish()
             connection.waitForEnd()
         }
@@ -80,11 +80,11 @@ struct ConnectionReuseTests {
 
     @Test("idle connections exceed the keepalive limit only briefly")
     func keepaliveLimit() async throws {
-        let gate = Gate()
+        let gate = ThreadLatch()
         let backend = try Backend { connection in
             while try connection.request() != nil {
                 try gate.pass()
-                try connection.send(Answer.ok())
+                try connection.send(RawResponse.ok())
             }
         }
         try await serve(backend, pool: "keepalive: 2") { node in
@@ -105,11 +105,11 @@ struct ConnectionReuseTests {
 
     @Test("near the connection limit, surplus idle connections are not kept for every client")
     func extraLimit() async throws {
-        let gate = Gate()
+        let gate = ThreadLatch()
         let backend = try Backend { connection in
             while try connection.request() != nil {
                 try gate.pass()
-                try connection.send(Answer.ok())
+                try connection.send(RawResponse.ok())
             }
         }
         let rest = "node: {name: test-node, threads: 1, max_connections: 6}"
@@ -128,7 +128,7 @@ struct ConnectionReuseTests {
     @Test("many concurrent clients all get responses")
     func manyClients() async throws {
         let backend = try Backend { connection in
-            while let request = try connection.request() { try connection.send(Answer.ok(request.target)) }
+            while let request = try connection.request() { try connection.send(RawResponse.ok(request.target)) }
         }
         let rest = "node: {name: test-node, threads: 2}"
         try await serve(backend, rest: rest) { node in

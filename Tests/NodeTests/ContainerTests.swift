@@ -30,8 +30,8 @@ import Testing
 
     @Test("container changes take effect on open connections")
     func changes() async throws {
-        let (one, two) = (try Backend.answering(Answer.ok("one")), try Backend.answering(Answer.ok("two")))
-        let containers = try ContainerList()
+        let (one, two) = (try Backend.answering(RawResponse.ok("one")), try Backend.answering(RawResponse.ok("two")))
+        let containers = try FakeContainerSource()
         try await serve(yaml: Self.yaml, stopping: [one, two], containers: containers.watch) { node in
             let client = try node.client()
             #expect(try client.exchange(Request.get("/one")).status == 404)
@@ -48,8 +48,8 @@ import Testing
 
     @Test("a container's new address updates its pool without replacing routes")
     func moves() async throws {
-        let (old, new) = (try Backend.answering(Answer.ok("old")), try Backend.answering(Answer.ok("new")))
-        let containers = try ContainerList(["a": container(old, path: "/")])
+        let (old, new) = (try Backend.answering(RawResponse.ok("old")), try Backend.answering(RawResponse.ok("new")))
+        let containers = try FakeContainerSource(["a": container(old, path: "/")])
         try await serve(yaml: Self.yaml, stopping: [old, new], containers: containers.watch) { node in
             let client = try node.client()
             try await until(200, "/", client)
@@ -67,11 +67,11 @@ import Testing
 
     @Test("host routes keep their pools as other containers leave, and their counters while their index is unchanged")
     func hosts() async throws {
-        let backends = try ["a", "b", "c", "wide"].map { try Backend.answering(Answer.ok($0)) }
+        let backends = try ["a", "b", "c", "wide"].map { try Backend.answering(RawResponse.ok($0)) }
         let parts = zip(backends, ["a.test, path_prefix: /own", "b.test", "c.test", "'*.test'"]).map { backend, host in
             container(backend, path: "/").replacing("path_prefix: /}", with: "host: \(host)}")
         }
-        let containers = try ContainerList(["a": parts[0], "b": parts[1], "c": parts[2], "wide": parts[3]])
+        let containers = try FakeContainerSource(["a": parts[0], "b": parts[1], "c": parts[2], "wide": parts[3]])
         try await serve(yaml: Self.yaml, stopping: backends, containers: containers.watch) { node in
             let client = try node.client()
             func text(_ host: String, _ path: String = "/") throws -> String {
@@ -96,7 +96,7 @@ import Testing
 
     @Test("hundreds of paths on one host keep their order and counters as other containers change")
     func manyPaths() async throws {
-        let backends = try ["a", "b", "c", "d"].map { try Backend.answering(Answer.ok($0)) }
+        let backends = try ["a", "b", "c", "d"].map { try Backend.answering(RawResponse.ok($0)) }
         let parts = zip(backends, ["/a", "/a/b", "/a/b/c", "/a/b/c/d"]).map { backend, path in
             let routes = (100..<250).map { "{match: {host: a.test, path_prefix: /\($0)\(path)}, pool: app}" }
             return """
@@ -104,7 +104,7 @@ import Testing
                 listeners: {web: {routes: [\(routes.joined(separator: ", "))]}}
                 """
         }
-        let containers = try ContainerList(["a": parts[0], "b": parts[1], "c": parts[2]])
+        let containers = try FakeContainerSource(["a": parts[0], "b": parts[1], "c": parts[2]])
         try await serve(yaml: Self.yaml, stopping: backends, containers: containers.watch) { node in
             let client = try node.client()
             func text(_ path: String) throws -> String {
@@ -140,7 +140,7 @@ import Testing
     func firstChecks() async throws {
         let (silent, good) = (try Backend { $0.waitForEnd() }, try Backend.answering())
         let unchecked = container(silent, path: "/silent", pool: ", health_check: {timeout: 5s}")
-        let containers = try ContainerList(["silent": unchecked])
+        let containers = try FakeContainerSource(["silent": unchecked])
         try await serve(yaml: Self.yaml, stopping: [silent, good], containers: containers.watch) { node in
             let client = try node.client()
             try silent.record.wait("a check") { $0.connections > 0 }
@@ -155,7 +155,7 @@ import Testing
         let (backend, directory) = (try Backend.answering(), try PrivateDirectory())
         defer { directory.remove() }
         let yaml = Self.yaml + "\nnode: {threads: 1, state_directory: \(directory.path)}"
-        let containers = try ContainerList()
+        let containers = try FakeContainerSource()
         try await serve(yaml: yaml, stopping: [backend], containers: containers.watch) { node in
             let key = String(repeating: "A", count: 42) + "E="
             _ = try directory.write("sticky.key", String(key.prefix(9)))
@@ -171,12 +171,12 @@ import Testing
         try Backend { connection in
             while let request = try connection.request() {
                 switch request.target.split(separator: "?").first {
-                case "/_ping": try connection.send(Answer.ok("OK", "Api-Version: 1.44"))
-                case "/v1.44/containers/json": try connection.send(Answer.ok(containers))
+                case "/_ping": try connection.send(RawResponse.ok("OK", "Api-Version: 1.44"))
+                case "/v1.44/containers/json": try connection.send(RawResponse.ok(containers))
                 case "/v1.44/events":
-                    try connection.send(Answer.chunked)
+                    try connection.send(RawResponse.chunked)
                     connection.waitForEnd()
-                default: try connection.send(Answer.status("404 Not Found"))
+                default: try connection.send(RawResponse.status("404 Not Found"))
                 }
             }
         }
@@ -205,7 +205,7 @@ import Testing
     @Test("a reload keeps the containers' configuration")
     func reload() async throws {
         let backend = try Backend.answering()
-        let containers = try ContainerList(["a": container(backend, path: "/a")])
+        let containers = try FakeContainerSource(["a": container(backend, path: "/a")])
         try await serve(yaml: Self.yaml, stopping: [backend], containers: containers.watch) { node in
             let client = try node.client()
             try await until(200, "/a", client)
@@ -226,7 +226,7 @@ import Testing
     func faults() async throws {
         let backend = try Backend.answering()
         let bad = container(backend, path: "/bad", pool: ", algorithm: fair")
-        let containers = try ContainerList(["bad": bad])
+        let containers = try FakeContainerSource(["bad": bad])
         try await serve(yaml: Self.yaml, stopping: [backend], containers: containers.watch) { node in
             let client = try node.client()
             try await until(503, "/bad", client)

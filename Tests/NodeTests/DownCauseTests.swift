@@ -24,8 +24,8 @@ struct DownCauseTests {
     @Test(
         "the reason is the exact result of the last health check",
         arguments: [
-            (Answer.status("503 No"), "", "status 503"),
-            (Answer.ok("maintenance"), "", "status 200, but not the expected body"),
+            (RawResponse.status("503 No"), "", "status 503"),
+            (RawResponse.ok("maintenance"), "", "status 200, but not the expected body"),
             ("what?\r\n\r\n", "", "invalid response"), ("", ", timeout: 50ms", "response timeout"),
         ]
     )
@@ -59,7 +59,7 @@ struct DownCauseTests {
     func follows() async throws {
         let status = Monitor("503 No")
         let backend = try Backend { connection in
-            while try connection.request() != nil { try connection.send(Answer.status(status.now)) }
+            while try connection.request() != nil { try connection.send(RawResponse.status(status.now)) }
         }
         try await serve(backend, pool: "health_check: {interval: 50ms}", rest: Self.admin) { node async throws in
             #expect(try await self.reason(node) == "status 503")

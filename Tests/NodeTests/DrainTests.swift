@@ -7,11 +7,11 @@ import Testing
 @Suite("Graceful shutdown")
 struct DrainTests {
     /// A backend that responds once the gate opens.
-    private static func held(_ gate: Gate) throws -> Backend {
+    private static func held(_ gate: ThreadLatch) throws -> Backend {
         try Backend { connection in
             while let request = try connection.request() {
                 if request.target == "/held" { try gate.pass() }
-                try connection.send(Answer.ok(request.target))
+                try connection.send(RawResponse.ok(request.target))
             }
         }
     }
@@ -34,7 +34,7 @@ struct DrainTests {
 
     @Test("in-flight requests complete with Connection: close, then the node exits")
     func inFlightEnds() async throws {
-        let gate = Gate()
+        let gate = ThreadLatch()
         let backend = try Self.held(gate)
         try await serve(backend) { node in
             let endpoint = node.endpoint
@@ -79,7 +79,7 @@ struct DrainTests {
 
     @Test("a keep-alive connection gets one final response")
     func requestOnKeptConnection() async throws {
-        let gate = Gate()
+        let gate = ThreadLatch()
         let backend = try Self.held(gate)
         try await serve(backend) { node in
             let endpoint = node.endpoint
@@ -104,7 +104,7 @@ struct DrainTests {
 
     @Test("remaining requests are aborted at the deadline")
     func deadline() async throws {
-        let backend = try Self.held(Gate())
+        let backend = try Self.held(ThreadLatch())
         try await serve(backend, rest: "drain: {notice: 0s, deadline: 300ms}") { node in
             let client = try node.client()
             try client.send(Request.get("/held"))
@@ -145,7 +145,7 @@ struct DrainTests {
 
     @Test("graceful shutdown under load loses no request")
     func nothingLostUnderLoad() async throws {
-        let backend = try Self.held(Gate())
+        let backend = try Self.held(ThreadLatch())
         try await serve(backend, rest: "drain: {notice: 200ms, deadline: 10s}") { node in
             let endpoint = node.endpoint
             let lost = Monitor(0)

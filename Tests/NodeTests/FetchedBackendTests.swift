@@ -28,7 +28,7 @@ struct FetchedBackendTests {
 
     /// A list of backends.
     private func list(_ backends: Backend...) -> String {
-        Answer.ok("[\(backends.map { "\"\($0.address)\"" }.joined(separator: ", "))]")
+        RawResponse.ok("[\(backends.map { "\"\($0.address)\"" }.joined(separator: ", "))]")
     }
 
     /// Sends requests until the given backend responds.
@@ -54,7 +54,7 @@ struct FetchedBackendTests {
 
     @Test("list changes apply, and a failed fetch keeps the last list and is reported without secrets")
     func followed() async throws {
-        let (one, two) = (try Backend.answering(Answer.ok("one")), try Backend.answering(Answer.ok("two")))
+        let (one, two) = (try Backend.answering(RawResponse.ok("one")), try Backend.answering(RawResponse.ok("two")))
         let lists = try Lists(list(one))
         let source = """
             url: "http://\(lists.server.address)/web?key=s3cret", interval: 100ms, timeout: 200ms, max_size: 1KiB, \
@@ -67,9 +67,9 @@ struct FetchedBackendTests {
             let labels = "{pool=\"main\",kind=\"url\",name=\"http://\(lists.server.address)/web?key=...\"}"
             #expect(try await node.metric("apus_source_entries\(labels)") == 1)
             let faults: [(answer: String?, reason: String)] = [
-                (Answer.status("503 Service Unavailable"), "returned status 503"),
-                (Answer.ok("<h1>Sign in</h1>", "Content-Type: text/html"), "is an HTML page"),
-                (Answer.ok(String(repeating: "- 10.0.0.1:1\n", count: 100)), "is longer than max_size, 1024 bytes"),
+                (RawResponse.status("503 Service Unavailable"), "returned status 503"),
+                (RawResponse.ok("<h1>Sign in</h1>", "Content-Type: text/html"), "is an HTML page"),
+                (RawResponse.ok(String(repeating: "- 10.0.0.1:1\n", count: 100)), "is longer than max_size, 1024 bytes"),
                 ("HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\n[", "response timeout"), (nil, "response timeout"),
             ]
             for fault in faults {
@@ -89,10 +89,10 @@ struct FetchedBackendTests {
 
     @Test("an HTTPS list server is verified with the pool TLS keys, and gets the node's client certificate")
     func secure() async throws {
-        let authority = try Authority()
+        let authority = try OpenSSLTestCA()
         defer { authority.remove() }
-        let backend = try Backend.answering(Answer.ok("one"))
-        let lists = try SecureBackend(
+        let backend = try Backend.answering(RawResponse.ok("one"))
+        let lists = try NginxTLSBackend(
             try authority.issue("lists", "DNS:lists.example"),
             """
             ssl_client_certificate \(authority.certificate);
@@ -116,7 +116,7 @@ struct FetchedBackendTests {
 
     @Test("a node that starts while the URL is down gets the list from other members")
     func told() async throws {
-        let backend = try Backend.answering(Answer.ok("one"))
+        let backend = try Backend.answering(RawResponse.ok("one"))
         let lists = try Lists(list(backend))
         let pools = "pools: {main: {backends: {url: \"http://\(lists.server.address)/web\", interval: 100ms}}}"
         try await withCluster(pools: pools, stopping: [backend, lists.server]) { cluster in

@@ -4,7 +4,7 @@ import Testing
 @testable import Harness
 
 @Suite("Header forwarding")
-struct ForwardedFieldTests {
+struct ForwardedHeaderTests {
     /// Sends a request and returns it as the backend received it.
     private func received(_ text: String, at listener: String = "127.0.0.1:0") async throws -> Message {
         let backend = try Backend.answering()
@@ -186,7 +186,7 @@ struct ForwardedFieldTests {
             Set-Cookie: b=2\r
             Server: backend
             """
-        try await serve(.answering(Answer.ok("ok", fields))) { node in
+        try await serve(.answering(RawResponse.ok("ok", fields))) { node in
             let client = try node.client()
             let answer = try client.get()
             let names = Set(answer.fields.map { $0.name.lowercased() })

@@ -5,7 +5,7 @@ import Testing
 
 /// Backends discovered at runtime through DNS and files.
 @Suite("Backend discovery")
-struct FoundBackendTests {
+struct DiscoveredBackendTests {
     /// Two backends on the same port of different addresses, which respond with their names.
     private struct Pair {
         let one: Backend
@@ -13,8 +13,8 @@ struct FoundBackendTests {
         var port: Int { one.port }
 
         init() throws {
-            one = try Backend.answering(Answer.ok("one"))
-            two = try Backend.answering(Answer.ok("two"), at: .ip("127.0.0.2", port: one.port))
+            one = try Backend.answering(RawResponse.ok("one"))
+            two = try Backend.answering(RawResponse.ok("two"), at: .ip("127.0.0.2", port: one.port))
         }
     }
 

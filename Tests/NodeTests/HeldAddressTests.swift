@@ -6,7 +6,7 @@ import Testing
 @testable import Node
 
 @Suite("Addresses that systemd holds")
-struct HeldAddressTests {
+struct InheritedAddressTests {
     @Test("a listener uses the systemd socket at its address, unless another listener names that socket")
     func listeners() throws {
         let held = try ListeningSocket.open(.ip("127.0.0.1", port: 0))

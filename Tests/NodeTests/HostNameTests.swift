@@ -34,7 +34,7 @@ struct HostNameTests {
     func requests(pool: String) async throws {
         let backend = try Backend { connection in
             if pool.contains("send_proxy") { _ = try connection.stream.readLine() }
-            while try connection.request() != nil { try connection.send(Answer.ok()) }
+            while try connection.request() != nil { try connection.send(RawResponse.ok()) }
         }
         let dead = try DeadAddress("127.0.0.2", port: backend.port)
         defer { withExtendedLifetime(dead) {} }
@@ -71,9 +71,9 @@ struct HostNameTests {
 
     @Test("TLS connections try the next address")
     func secured() async throws {
-        let authority = try Authority()
+        let authority = try OpenSSLTestCA()
         defer { authority.remove() }
-        let backend = try SecureBackend(try authority.issue("backend", "DNS:app"))
+        let backend = try NginxTLSBackend(try authority.issue("backend", "DNS:app"))
         defer { backend.stop() }
         let dead = try DeadAddress("127.0.0.2", port: backend.port)
         defer { withExtendedLifetime(dead) {} }
@@ -85,7 +85,7 @@ struct HostNameTests {
         try await serveNamed(backend.port, listener: ", protocol: tcp", pool: tls) { node async throws in
             #expect(try node.get().status == 200)
         }
-        let second = try SecureBackend(try authority.issue("second", "DNS:app"), listen: "http2")
+        let second = try NginxTLSBackend(try authority.issue("second", "DNS:app"), listen: "http2")
         defer { second.stop() }
         let other = try DeadAddress("127.0.0.2", port: second.port)
         defer { withExtendedLifetime(other) {} }
@@ -166,7 +166,7 @@ struct HostNameTests {
     func checks(type: String) async throws {
         let backend = try Backend { connection in
             if type.contains("expect") { try connection.send("hello") }
-            while try connection.request() != nil { try connection.send(Answer.ok()) }
+            while try connection.request() != nil { try connection.send(RawResponse.ok()) }
         }
         let dead = try DeadAddress("127.0.0.2", port: backend.port)
         defer { withExtendedLifetime(dead) {} }

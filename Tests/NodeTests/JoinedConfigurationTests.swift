@@ -5,7 +5,7 @@ import Testing
 @testable import Node
 
 /// The effective configuration when containers extend the file.
-@Suite("The file and containers together") struct JoinedConfigurationTests {
+@Suite("The file and containers together") struct MergedConfigurationTests {
     private static let file = """
         listeners: {web: {address: "127.0.0.1:0", pool: own}}
         pools: {own: {backends: ["10.0.0.1:80"]}}
@@ -14,9 +14,9 @@ import Testing
 
     /// The names of all backends, where a container has one at 10.1.0.1.
     private func backends(_ sections: String) throws -> [String] {
-        let containers = try ContainerList(["a": "pools: {app: {backends: ['10.1.0.1:80']}}"])
+        let containers = try FakeContainerSource(["a": "pools: {app: {backends: ['10.1.0.1:80']}}"])
         let file = try configuration(Self.file + sections + "\nnode: {host: lb-1}")
-        return JoinedConfiguration(file, containers.now).whole.pools.flatMap(\.backends).map(\.name)
+        return MergedConfiguration(file, containers.now).whole.pools.flatMap(\.backends).map(\.name)
     }
 
     @Test("containers with the same address on different hosts get distinct names")
@@ -28,11 +28,11 @@ import Testing
 
     @Test("containers of an engine that the file no longer names add nothing")
     func engines() throws {
-        let containers = try ContainerList([
+        let containers = try FakeContainerSource([
             "a": "{listeners: {web: {routes: [{match: {host: a.test}, respond: {status: 200}}]}}}"
         ])
         let file = try configuration(Self.file + "docker: {listener: web}")
-        let joined = JoinedConfiguration(file, containers.now)
+        let joined = MergedConfiguration(file, containers.now)
         #expect(joined.whole.listeners[0].routeGroups.joined().count == 2)
         let other = try configuration(Self.file + "docker: {socket: /other.sock, listener: web}")
         #expect(joined.with(other).whole == other)
@@ -41,12 +41,12 @@ import Testing
 
     @Test("an engine failure is a warning, and its last containers are kept")
     func trouble() throws {
-        let containers = try ContainerList([
+        let containers = try FakeContainerSource([
             "a": "{listeners: {web: {routes: [{match: {host: a.test}, respond: {status: 200}}]}}}"
         ])
         let file = try configuration(Self.file + "docker: {listener: web}")
         containers.fail("gives no answer")
-        let joined = JoinedConfiguration(file, containers.now)
+        let joined = MergedConfiguration(file, containers.now)
         #expect(joined.whole.listeners[0].routeGroups.joined().count == 2)
         #expect(joined.faults.map(\.description) == ["docker: warning: gives no answer"])
     }

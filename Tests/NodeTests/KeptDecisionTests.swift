@@ -4,7 +4,7 @@ import Testing
 @testable import Harness
 
 @Suite("Override persistence")
-struct KeptDecisionTests {
+struct OverridePersistenceTests {
     @Test(
         "the response waits until the override is on disk, and reports a write failure",
         arguments: ["", "\ncluster: {address: \"127.0.0.1:0\", insecure: true}"]

@@ -6,7 +6,7 @@ import Testing
 
 /// Backends that operators add and remove while nodes run.
 @Suite("Backends that operators add and remove")
-struct ListedBackendTests {
+struct RuntimeBackendListTests {
     private static let list = "/v1/pools/main/backends"
 
     private func path(of backend: Backend) -> String { "\(Self.list)/\(backend.address)" }

@@ -5,7 +5,7 @@ import Testing
 @testable import Harness
 
 @Suite("Listeners and backends of every kind")
-struct ListenerTests {
+struct FixedReplyServerTests {
     private func yaml(listener: String = "127.0.0.1:0", backend: String) -> String {
         """
         listeners:
@@ -78,7 +78,7 @@ struct ListenerTests {
 
     @Test("two listeners have separate routes and limits")
     func twoListeners() async throws {
-        let (first, second) = (try Backend.answering(Answer.ok("1")), try Backend.answering(Answer.ok("2")))
+        let (first, second) = (try Backend.answering(RawResponse.ok("1")), try Backend.answering(RawResponse.ok("2")))
         let yaml = """
             listeners:
               web: {address: "127.0.0.1:0", pool: one}

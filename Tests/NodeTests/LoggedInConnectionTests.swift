@@ -15,12 +15,12 @@ struct LoggedInConnectionTests {
                 let words = request["authorization"]?.split { " :".contains($0) } ?? []
                 if words.last == "hello" {
                     user = ""
-                    try connection.send(Answer.status("401 Unauthorized", "", "WWW-Authenticate: NTLM \(number)"))
+                    try connection.send(RawResponse.status("401 Unauthorized", "", "WWW-Authenticate: NTLM \(number)"))
                     continue
                 }
                 if words.count == 3, words[2] == number { user = String(words[1]) }
                 let offer = "WWW-Authenticate: Negotiate\r\nWWW-Authenticate: NTLM"
-                try connection.send(user.isEmpty ? Answer.status("401 Unauthorized", "", offer) : Answer.ok(user))
+                try connection.send(user.isEmpty ? RawResponse.status("401 Unauthorized", "", offer) : RawResponse.ok(user))
                 if request.target == "/last" { return }
             }
         }
@@ -81,7 +81,7 @@ struct LoggedInConnectionTests {
     @Test("per-request authentication schemes leave connections shared")
     func otherSchemes() async throws {
         let offer = "WWW-Authenticate: Basic realm=\"a\""
-        let backend = try Backend.answering(Answer.status("401 Unauthorized", "", offer))
+        let backend = try Backend.answering(RawResponse.status("401 Unauthorized", "", offer))
         try await serve(backend) { node in
             let clients = try (0..<2).map { _ in try node.client() }
             for client in clients + clients {

@@ -2,10 +2,10 @@ import Testing
 
 @testable import Node
 
-@Suite struct ObserverTests {
+@Suite struct StatisticsSamplerTests {
     @Test func numbers_that_cost_much_are_read_less_often() {
         let costs: [Duration] = [.zero, .milliseconds(10), .milliseconds(150), .seconds(9)]
         let ages: [Duration] = [.milliseconds(900), .milliseconds(900), .seconds(3), .seconds(5)]
-        #expect(costs.map { Observer.ageMax(cost: $0) } == ages)
+        #expect(costs.map { StatisticsSampler.ageMax(cost: $0) } == ages)
     }
 }

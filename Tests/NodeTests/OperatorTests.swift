@@ -36,11 +36,11 @@ struct OperatorTests {
 
     @Test("an in-flight request to a drained backend completes")
     func drainKeepsOldWork() async throws {
-        let gate = Gate()
+        let gate = ThreadLatch()
         let slow = try Backend { connection in
             while try connection.request() != nil {
                 try gate.pass()
-                try connection.send(Answer.ok("late"))
+                try connection.send(RawResponse.ok("late"))
             }
         }
         try await serve(yaml: yaml([slow]), stopping: [slow]) { node in

@@ -5,8 +5,8 @@ import Testing
 
 /// Tests `/v1/cluster`.
 @Suite("Cluster overview")
-struct OverviewTests {
-    private struct Answer: Decodable {
+struct ClusterOverviewTests {
+    private struct OverviewBody: Decodable {
         struct Traffic: Decodable {
             var requestsPerSecond: Double
             var p99Seconds: Double?
@@ -41,15 +41,15 @@ struct OverviewTests {
         _ node: RunningNode,
         _ query: String,
         with nodes: [RunningNode],
-        until isWanted: (Answer) -> Bool
-    ) async throws -> Answer {
+        until isWanted: (OverviewBody) -> Bool
+    ) async throws -> OverviewBody {
         let decoder = JSONDecoder()
         decoder.keyDecodingStrategy = .convertFromSnakeCase
         let deadline = ContinuousClock.now + .seconds(TestSocket.deadlineSeconds)
         while true {
             for node in nodes { #expect(try node.get().status == 200) }
             let text = try await node.admin("/v1/cluster\(query)").text
-            let answer = try decoder.decode(Answer.self, from: Data(text.utf8))
+            let answer = try decoder.decode(OverviewBody.self, from: Data(text.utf8))
             if isWanted(answer) { return answer }
             if ContinuousClock.now > deadline { throw WireError.hang("waiting for numbers: \(text)") }
         }

@@ -5,7 +5,7 @@ import Testing
 
 /// Triggers each locally generated status through its real cause.
 @Suite("Local responses")
-struct OwnAnswerTests {
+struct LocalResponseStatusTests {
     /// Checks the headers common to all local responses.
     static func expect(
         _ answer: Message,

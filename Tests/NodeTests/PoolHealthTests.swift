@@ -22,7 +22,7 @@ struct PoolHealthTests {
         try Backend { connection in
             while let request = try connection.request() {
                 let isCheck = request.target == "/health"
-                try connection.send(isCheck && status.now != 200 ? Answer.status("\(status.now) No") : Answer.ok())
+                try connection.send(isCheck && status.now != 200 ? RawResponse.status("\(status.now) No") : RawResponse.ok())
             }
         }
     }
@@ -45,14 +45,14 @@ struct PoolHealthTests {
     }
 
     /// A backend that responds to health checks with `status`, and never to other requests.
-    private func hanging(_ status: Monitor<Int>, _ gate: Gate) throws -> Backend {
+    private func hanging(_ status: Monitor<Int>, _ gate: ThreadLatch) throws -> Backend {
         try Backend { connection in
             while let request = try connection.request() {
                 if request.target == "/health" {
-                    try connection.send(status.now == 200 ? Answer.ok() : Answer.status("\(status.now) No"))
+                    try connection.send(status.now == 200 ? RawResponse.ok() : RawResponse.status("\(status.now) No"))
                 } else {
                     try gate.pass()
-                    try connection.send(Answer.ok("late"))
+                    try connection.send(RawResponse.ok("late"))
                 }
             }
         }
@@ -60,7 +60,7 @@ struct PoolHealthTests {
 
     @Test("a hanging request is retried elsewhere once its backend is marked down, if that is safe")
     func downWhileWaiting() async throws {
-        let (health, other, gate) = (Monitor(200), Monitor(200), Gate())
+        let (health, other, gate) = (Monitor(200), Monitor(200), ThreadLatch())
         let (near, far) = (try hanging(health, gate), try backend(other))
         let list = ["{address: \"\(near.address)\", zone: a}", "{address: \"\(far.address)\", zone: b}"]
         let pool = "health_check: {path: /health, interval: 50ms, timeout: 9s, unhealthy_threshold: 1}"
@@ -82,7 +82,7 @@ struct PoolHealthTests {
 
     @Test("a hanging request that started before a reload is also retried")
     func downAfterReload() async throws {
-        let (health, other, gate) = (Monitor(200), Monitor(200), Gate())
+        let (health, other, gate) = (Monitor(200), Monitor(200), ThreadLatch())
         let (near, far) = (try hanging(health, gate), try backend(other))
         defer { gate.open() }
         let list = ["{address: \"\(near.address)\", zone: a}", "{address: \"\(far.address)\", zone: b}"]
@@ -103,7 +103,7 @@ struct PoolHealthTests {
 
     @Test("a request hanging while all backends are down moves when one recovers")
     func backAfterAll() async throws {
-        let (health, other, gate) = (Monitor(200), Monitor(200), Gate())
+        let (health, other, gate) = (Monitor(200), Monitor(200), ThreadLatch())
         let (near, far) = (try hanging(health, gate), try backend(other))
         defer { gate.open() }
         let list = ["{address: \"\(near.address)\", zone: a}", "{address: \"\(far.address)\", zone: b}"]
@@ -124,11 +124,11 @@ struct PoolHealthTests {
 
     @Test("a health check added by a reload removes no backend before its first result")
     func addedCheck() async throws {
-        let gate = Gate()
+        let gate = ThreadLatch()
         let backend = try Backend { connection in
             while let request = try connection.request() {
                 if request.target == "/health" { try gate.pass() }
-                try connection.send(Answer.ok())
+                try connection.send(RawResponse.ok())
             }
         }
         defer { gate.open() }

@@ -27,7 +27,7 @@ struct ReleasedStateTests {
         for file in ["overrides-Lone_node.1.txt", "sticky.key", "cluster.key"] {
             _ = try directory.write(file, release.text(of: "kept/\(file)"))
         }
-        let backends = try ["one", "two"].map { (name: $0, backend: try Backend.answering(Answer.ok($0))) }
+        let backends = try ["one", "two"].map { (name: $0, backend: try Backend.answering(RawResponse.ok($0))) }
         let list = backends.map { "{name: \($0.name), address: \"\($0.backend.address)\"}" }
         let yaml = try release.text(of: "kept/apus.yaml")
             .replacing("$backends", with: "[\(list.joined(separator: ", "))]")

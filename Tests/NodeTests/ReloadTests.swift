@@ -4,7 +4,7 @@ import Testing
 @testable import Harness
 
 @Suite("Reload")
-struct ReloadTests {
+struct ConfigurationReloaderTests {
     private func yaml(_ backends: [String], listener: String = "", pool: String = "algorithm: round_robin") -> String {
         """
         listeners:
@@ -20,7 +20,7 @@ struct ReloadTests {
 
     @Test("connections stay open, and their next request uses the new configuration")
     func connectionsStay() async throws {
-        let (old, new) = (try Backend.answering(Answer.ok("old")), try Backend.answering(Answer.ok("new")))
+        let (old, new) = (try Backend.answering(RawResponse.ok("old")), try Backend.answering(RawResponse.ok("new")))
         try await serve(yaml: yaml([old.address]), stopping: [old, new]) { node in
             let client = try node.client()
             #expect(try client.get().text == "old")
@@ -60,14 +60,14 @@ struct ReloadTests {
 
     @Test("an in-flight request completes on its original backend, which still counts it")
     func exchangesEnd() async throws {
-        let gate = Gate()
+        let gate = ThreadLatch()
         let slow = try Backend { connection in
             while try connection.request() != nil {
                 try gate.pass()
-                try connection.send(Answer.ok("late"))
+                try connection.send(RawResponse.ok("late"))
             }
         }
-        let other = try Backend.answering(Answer.ok("other"))
+        let other = try Backend.answering(RawResponse.ok("other"))
         try await serve(yaml: yaml([slow.address]), stopping: [slow, other]) { node in
             let client = try node.client()
             try client.send(Request.get("/"))
@@ -82,14 +82,14 @@ struct ReloadTests {
 
     @Test("a queued request keeps waiting in the reloaded pool")
     func waitingMoves() async throws {
-        let gate = Gate()
+        let gate = ThreadLatch()
         let full = try Backend { connection in
             while try connection.request() != nil {
                 try gate.pass()
-                try connection.send(Answer.ok("late"))
+                try connection.send(RawResponse.ok("late"))
             }
         }
-        let room = try Backend.answering(Answer.ok("room"))
+        let room = try Backend.answering(RawResponse.ok("room"))
         func limited(_ more: String) -> String {
             """
             listeners:
@@ -115,11 +115,11 @@ struct ReloadTests {
 
     @Test("capacity freed by a request from before a reload goes to those queued after it")
     func roomFromBefore() async throws {
-        let gate = Gate()
+        let gate = ThreadLatch()
         let backend = try Backend { connection in
             while try connection.request() != nil {
                 try gate.pass()
-                try connection.send(Answer.ok())
+                try connection.send(RawResponse.ok())
             }
         }
         let limit = "max_connections: 1\n    queue: {timeout: 20s}"
@@ -138,7 +138,7 @@ struct ReloadTests {
 
     @Test("a removed listener's connections get one more response from their original pools")
     func removedListener() async throws {
-        let (first, second) = (try Backend.answering(Answer.ok("first")), try Backend.answering(Answer.ok("second")))
+        let (first, second) = (try Backend.answering(RawResponse.ok("first")), try Backend.answering(RawResponse.ok("second")))
         let before = """
             listeners:
               web: {address: "127.0.0.1:0", pool: alpha}
@@ -198,7 +198,7 @@ struct ReloadTests {
 
     @Test("a failed reload changes nothing")
     func wholeOrNotAtAll() async throws {
-        let (old, new) = (try Backend.answering(Answer.ok("old")), try Backend.answering(Answer.ok("new")))
+        let (old, new) = (try Backend.answering(RawResponse.ok("old")), try Backend.answering(RawResponse.ok("new")))
         try await serve(yaml: yaml([old.address]), stopping: [old, new]) { node in
             try await node.reload(nil)
             #expect(try node.get().text == "old")
@@ -218,7 +218,7 @@ struct ReloadTests {
 
     @Test("the admin API reloads like SIGHUP and returns the errors")
     func overAdmin() async throws {
-        let (old, new) = (try Backend.answering(Answer.ok("old")), try Backend.answering(Answer.ok("new")))
+        let (old, new) = (try Backend.answering(RawResponse.ok("old")), try Backend.answering(RawResponse.ok("new")))
         try await serve(yaml: yaml([old.address]), stopping: [old, new]) { node in
             try node.setFile(nil)
             let bad = try await node.postReload()
@@ -247,7 +247,7 @@ struct ReloadTests {
 
     @Test("concurrent reloads are serialized")
     func severalAtATime() async throws {
-        let (old, new) = (try Backend.answering(Answer.ok("old")), try Backend.answering(Answer.ok("new")))
+        let (old, new) = (try Backend.answering(RawResponse.ok("old")), try Backend.answering(RawResponse.ok("new")))
         try await serve(yaml: yaml([old.address]), stopping: [old, new]) { node in
             try node.setFile(yaml([new.address]))
             try await withThrowingTaskGroup(of: Int.self) { group in
@@ -260,11 +260,11 @@ struct ReloadTests {
 
     @Test("a reload during shutdown is rejected, since it would reopen listeners")
     func notWhileEnding() async throws {
-        let gate = Gate()
+        let gate = ThreadLatch()
         let slow = try Backend { connection in
             while try connection.request() != nil {
                 try gate.pass()
-                try connection.send(Answer.ok("late"))
+                try connection.send(RawResponse.ok("late"))
             }
         }
         try await serve(yaml: yaml([slow.address]), stopping: [slow]) { node in

@@ -17,7 +17,7 @@ struct RetryTests {
                     return
                 }
                 let isHead = request.method == "HEAD"
-                try connection.send(isHead ? Answer.ok("") : Answer.ok("\(connection.index) \(request.text)"))
+                try connection.send(isHead ? RawResponse.ok("") : RawResponse.ok("\(connection.index) \(request.text)"))
             }
         }
     }
@@ -56,7 +56,7 @@ struct RetryTests {
             let client = try node.client()
             #expect(try client.get().status == 200)
             let answer = try client.exchange(Request.with("POST", "/once", body: "x"))
-            OwnAnswerTests.expect(answer, 502, "connection_terminated")
+            LocalResponseStatusTests.expect(answer, 502, "connection_terminated")
             #expect(backend.record.now.requests.count { $0.message.target == "/once" } == 1)
             #expect(backend.record.now.connections == 1)
         }
@@ -94,7 +94,7 @@ struct RetryTests {
         let fd = try TestSocket.bind(.ip("127.0.0.1", port: 0))
         defer { close(fd) }
         let backend = try Backend { connection in
-            while let request = try connection.request() { try connection.send(Answer.ok(request.text)) }
+            while let request = try connection.request() { try connection.send(RawResponse.ok(request.text)) }
         }
         let yaml = """
             listeners:

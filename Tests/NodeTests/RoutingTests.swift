@@ -7,7 +7,7 @@ struct RoutingTests {
     /// Sends requests through routes, and returns the pool name or status of each.
     private func route(_ routes: [String], _ requests: [String], listener: String = "") async throws -> [String] {
         let names = ["a", "b", "c"]
-        let backends = try names.map { name in try Backend.answering(Answer.ok(name)) }
+        let backends = try names.map { name in try Backend.answering(RawResponse.ok(name)) }
         let yaml = """
             listeners:
               web:

@@ -3,7 +3,7 @@ import Testing
 @testable import Harness
 
 @Suite("Cluster-wide slow start")
-struct SharedRampTests {
+struct SharedSlowStartTests {
     private let checks = "health_check: {path: /health, interval: 50ms, timeout: 9s, unhealthy_threshold: 1}"
 
     /// A backend that responds to health checks with `status`, and to other requests with 200.
@@ -11,7 +11,7 @@ struct SharedRampTests {
         try Backend { connection in
             while let request = try connection.request() {
                 let isCheck = request.target == "/health"
-                try connection.send(isCheck && status.now != 200 ? Answer.status("\(status.now) No") : Answer.ok())
+                try connection.send(isCheck && status.now != 200 ? RawResponse.status("\(status.now) No") : RawResponse.ok())
             }
         }
     }

@@ -4,10 +4,10 @@ import Testing
 @testable import Node
 
 @Suite("Async serial queue")
-struct SingleFileTests {
+struct AsyncSerialQueueTests {
     @Test("operations never overlap")
     func alone() async {
-        let file = SingleFile()
+        let file = AsyncSerialQueue()
         let inside = Monitor((now: 0, most: 0, total: 0))
         await withTaskGroup(of: Void.self) { group in
             for _ in 0..<50 {
@@ -26,7 +26,7 @@ struct SingleFileTests {
 
     @Test("the queue length is limited")
     func limit() async {
-        let file = SingleFile()
+        let file = AsyncSerialQueue()
         let gate = AsyncStream<Void>.makeStream()
         await withTaskGroup(of: Bool.self) { group in
             for _ in 0..<100 {

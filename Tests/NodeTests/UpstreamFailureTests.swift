@@ -8,7 +8,7 @@ import Testing
 /// Triggers 502, 503 and 504 through their real causes.
 @Suite("Backends that fail")
 struct UpstreamFailureTests {
-    private typealias Own = OwnAnswerTests
+    private typealias Local = LocalResponseStatusTests
 
     @Test("a backend that closes before responding results in 502", arguments: ["POST", "HEAD"])
     func closedBeforeAnswer(method: String) async throws {
@@ -16,7 +16,7 @@ struct UpstreamFailureTests {
         try await serve(backend) { node in
             let client = try node.client()
             let answer = try client.exchange("\(method) / HTTP/1.1\r\nHost: a\r\n\r\n")
-            Own.expect(answer, 502, "connection_terminated", hasBody: method != "HEAD")
+            Local.expect(answer, 502, "connection_terminated", hasBody: method != "HEAD")
         }
     }
 
@@ -41,7 +41,7 @@ struct UpstreamFailureTests {
         try await serve(yaml: yaml(port: TestSocket.port(of: fd))) { node in
             let client = try node.client()
             let answer = try client.exchange("\(method) / HTTP/1.1\r\nHost: a\r\n\r\n")
-            Own.expect(answer, 502, "connection_refused", hasBody: method == "GET")
+            Local.expect(answer, 502, "connection_refused", hasBody: method == "GET")
         }
     }
 
@@ -62,8 +62,8 @@ struct UpstreamFailureTests {
         }
         let port = TestSocket.port(of: fd)
         try await serve(yaml: yaml(port: port, pool: "timeouts: {connect: 100ms}")) { node in
-            Own.expect(try node.get(), 504, "connection_timeout")
-            Own.expect(
+            Local.expect(try node.get(), 504, "connection_timeout")
+            Local.expect(
                 try node.exchange("HEAD / HTTP/1.1\r\nHost: a\r\n\r\n"),
                 504,
                 "connection_timeout",
@@ -80,9 +80,9 @@ struct UpstreamFailureTests {
         }
         try await serve(backend, pool: "timeouts: {response: 100ms}") { node in
             let client = try node.client()
-            Own.expect(try client.get(), 504, "http_response_timeout")
+            Local.expect(try client.get(), 504, "http_response_timeout")
             try backend.record.wait("the upstream connection's end") { $0.ended == [0] }
-            Own.expect(try client.exchange(Request.with("POST", body: "x")), 504, "http_response_timeout")
+            Local.expect(try client.exchange(Request.with("POST", body: "x")), 504, "http_response_timeout")
             #expect(backend.requests.count == 2)
         }
     }
@@ -95,7 +95,7 @@ struct UpstreamFailureTests {
             connection.waitForEnd()
         }
         try await serve(backend, pool: "timeouts: {response: 100ms}") { node in
-            Own.expect(try node.get(), 504, "http_response_timeout")
+            Local.expect(try node.get(), 504, "http_response_timeout")
         }
     }
 
@@ -115,12 +115,12 @@ struct UpstreamFailureTests {
 
     @Test("requests get 503 without a healthy backend", arguments: ["GET", "HEAD"])
     func noHealthyBackend(method: String) async throws {
-        let backend = try Backend.answering(Answer.status("500 Internal Server Error"))
+        let backend = try Backend.answering(RawResponse.status("500 Internal Server Error"))
         let check = "health_check: {path: /health, interval: 20ms, timeout: 9s, unhealthy_threshold: 1}"
         try await serve(backend, pool: check) { node in
             try backend.record.wait("two checks") { $0.requests.count >= 2 }
             let answer = try node.exchange("\(method) /traffic HTTP/1.1\r\nHost: a\r\n\r\n")
-            Own.expect(answer, 503, "destination_unavailable", hasBody: method == "GET")
+            Local.expect(answer, 503, "destination_unavailable", hasBody: method == "GET")
             #expect(!backend.requests.contains { $0.target == "/traffic" })
         }
     }
@@ -136,11 +136,11 @@ struct UpstreamFailureTests {
     }
 
     private func overTheLimit(queue: String) async throws {
-        let gate = Gate()
+        let gate = ThreadLatch()
         let backend = try Backend { connection in
             while let request = try connection.request() {
                 if request.target == "/held" { try gate.pass() }
-                try connection.send(Answer.ok())
+                try connection.send(RawResponse.ok())
             }
         }
         defer { backend.stop() }
@@ -150,8 +150,8 @@ struct UpstreamFailureTests {
             try held.send(Request.get("/held"))
             try backend.record.wait("the first request") { $0.requests.count == 1 }
             let other = try node.client()
-            Own.expect(try other.get("/2"), 503, "connection_limit_reached")
-            Own.expect(
+            Local.expect(try other.get("/2"), 503, "connection_limit_reached")
+            Local.expect(
                 try other.exchange("HEAD /3 HTTP/1.1\r\nHost: a\r\n\r\n"),
                 503,
                 "connection_limit_reached",

@@ -13,7 +13,7 @@ extension Sample {
             eventLoop: eventLoop,
             seed: 1,
             accessLog: nil,
-            answers: AnswerBook(nodeName: "lb-1")
+            answers: ErrorResponseWriter(nodeName: "lb-1")
         )
     }
 

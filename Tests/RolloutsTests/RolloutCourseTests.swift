@@ -3,10 +3,10 @@ import Testing
 
 @testable import Rollouts
 
-@Suite struct RolloutCourseTests {
+@Suite struct RolloutLifecycleTests {
     @Test("a rollout goes to one host, then one per remaining zone, then the rest")
     func steps() throws {
-        var stage = RolloutStage(zones: ["x", "x", "x", "y", "y", "y", "z", "z", "z"])
+        var stage = RolloutSimulation(zones: ["x", "x", "x", "y", "y", "y", "z", "z", "z"])
         try stage.begin("good")
         let steps = try #require(stage.current).steps.map(\.hosts)
         #expect(steps.map(\.count) == [1, 2, 2, 2, 2])
@@ -19,7 +19,7 @@ import Testing
 
     @Test("a validation error on one host stops the rollout and names that host")
     func invalid() throws {
-        var stage = RolloutStage()
+        var stage = RolloutSimulation()
         stage.harms["bad"] = .isInvalid(host: "c")
         try stage.begin("bad")
         stage.settle()
@@ -28,12 +28,12 @@ import Testing
 
     @Test("a harmful revision reaches only the canary, which rolls back")
     func harmful() throws {
-        let harms: [(RolloutStage.Harm, String)] = [
+        let harms: [(RolloutSimulation.Harm, String)] = [
             (.fails(0.05), "requests failed"), (.refuses(0.2), "were refused"), (.slows(0.5), "took more than"),
             (.getsNoRequests, "0 requests came"), (.losesBackend, "backends down"),
         ]
         for (harm, words) in harms {
-            var stage = RolloutStage()
+            var stage = RolloutSimulation()
             stage.harms["bad"] = harm
             try stage.begin("good", watch: 0)
             stage.settle()
@@ -50,7 +50,7 @@ import Testing
 
     @Test("a rollout with too few requests is abandoned")
     func idle() throws {
-        var stage = RolloutStage(traffic: .init(rate: 0.2))
+        var stage = RolloutSimulation(traffic: .init(rate: 0.2))
         try stage.begin("unknown")
         stage.settle()
         #expect(stage.current?.state == .abandoned && stage.served == [""])
@@ -59,17 +59,17 @@ import Testing
 
     @Test("a host without a rollout section is skipped, and a concurrent rollout is rejected")
     func others() throws {
-        var stage = RolloutStage()
+        var stage = RolloutSimulation()
         stage.nodes["a"]?.standing.takesPart = false
         try stage.begin("good", watch: 5)
-        #expect(throws: RolloutMachine.Refusal.self) { try stage.begin("other", at: "b") }
+        #expect(throws: RolloutStateMachine.Rejection.self) { try stage.begin("other", at: "b") }
         stage.settle()
         #expect(stage.hosts(thatServed: "good") == ["b", "c"])
     }
 
     @Test("the history keeps ten rollouts plus the served one, and round-trips")
     func book() throws {
-        var stage = RolloutStage()
+        var stage = RolloutSimulation()
         stage.harms["bad"] = .isInvalid(host: "a")
         for hash in ["good"] + repeatElement("bad", count: 15) {
             try stage.begin(hash, watch: 0)
@@ -77,6 +77,6 @@ import Testing
         }
         let book = try #require(stage.nodes["b"]).machine.book
         #expect(book.rollouts.map(\.edition.number) == [16, 15, 14, 13, 12, 11, 10, 9, 8, 7, 1])
-        #expect(Packer.value(RolloutBook.self, in: Packer.bytes(book)) == book && stage.served == ["good"])
+        #expect(Packer.value(RolloutHistory.self, in: Packer.bytes(book)) == book && stage.served == ["good"])
     }
 }

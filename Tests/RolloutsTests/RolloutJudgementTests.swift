@@ -3,14 +3,14 @@ import Testing
 @testable import Rollouts
 
 /// Measures the false positive and false negative rates of canary analysis, and prints the table for the manual.
-@Suite struct RolloutJudgementTests {
+@Suite struct CanaryAccuracyTests {
     /// `rate` is the requests per second per host, and `failing` is the baseline failure rate.
     @Test(arguments: [(1.0, 0.002), (10, 0.002), (10, 0.05), (200, 0.002), (200, 0.05)])
     func mistakes(rate: Double, failing: Double) throws {
-        let seeds = RolloutStage.seeds(8)
+        let seeds = RolloutSimulation.seeds(8)
         func completed(harm: Double) throws -> Int {
             try seeds.count { seed in
-                var stage = RolloutStage(traffic: .init(rate: rate, failing: failing), seed: seed)
+                var stage = RolloutSimulation(traffic: .init(rate: rate, failing: failing), seed: seed)
                 stage.harms["new"] = .fails(harm)
                 try stage.begin("new")
                 stage.run { $0.current?.state != .running }

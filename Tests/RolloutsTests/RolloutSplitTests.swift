@@ -3,7 +3,7 @@ import Testing
 @testable import Rollouts
 
 /// All nodes here have clocks that differ by up to two hours.
-@Suite struct RolloutSplitTests {
+@Suite struct RolloutPartitionTests {
     private static let zones = ["x", "x", "y", "y"]
 
     @Test(
@@ -12,7 +12,7 @@ import Testing
     )
     func deaths(step: Int) throws {
         for victim in ["a", "b", "c", "d"] {
-            var stage = RolloutStage(zones: Self.zones)
+            var stage = RolloutSimulation(zones: Self.zones)
             try stage.begin("good", watch: 12)
             stage.run { $0.current?.step == step }
             let isFirst = stage.current?.steps[0].hosts == [victim] && step <= 1
@@ -31,8 +31,8 @@ import Testing
 
     @Test("one of two concurrent rollouts wins everywhere")
     func twoAtOnce() throws {
-        for seed in RolloutStage.seeds(5) {
-            var stage = RolloutStage(zones: Self.zones, seed: seed)
+        for seed in RolloutSimulation.seeds(5) {
+            var stage = RolloutSimulation(zones: Self.zones, seed: seed)
             for name in stage.names { stage.nodes[name]?.side = name < "c" ? 0 : 1 }
             try stage.begin("one", at: "a", watch: 6, isAnnounced: false)
             try stage.begin("other", at: "d", watch: 6, isAnnounced: false)
@@ -44,7 +44,7 @@ import Testing
 
     @Test("after a partition the higher number wins, and on a tie the larger side", arguments: [1, 2])
     func rule(rolloutsOfSmallSide: Int) throws {
-        var stage = RolloutStage(zones: Self.zones)
+        var stage = RolloutSimulation(zones: Self.zones)
         stage.nodes["a"]?.side = 1
         try stage.begin("large", at: "b", watch: 0)
         for _ in 0..<rolloutsOfSmallSide {
@@ -59,7 +59,7 @@ import Testing
 
     @Test("a rejection on one side rolls back the side that completed")
     func rejectionHolds() throws {
-        var stage = RolloutStage(zones: Self.zones)
+        var stage = RolloutSimulation(zones: Self.zones)
         try stage.begin("new", watch: 0)
         stage.run { $0.current?.step == 2 }
         stage.nodes["d"]?.side = 1
@@ -73,8 +73,8 @@ import Testing
 
     @Test("after random partitions, crashes and commands, all hosts converge on a harmless revision")
     func disorder() {
-        for seed in RolloutStage.seeds(12) {
-            var stage = RolloutStage(zones: Self.zones + ["z"], seed: seed)
+        for seed in RolloutSimulation.seeds(12) {
+            var stage = RolloutSimulation(zones: Self.zones + ["z"], seed: seed)
             // A member on an older release is never contacted.
             stage.nodes["e"]?.side = -1
             let names = ["a", "b", "c", "d"]

@@ -5,7 +5,7 @@ import Testing
 
 /// Simulates single-node hosts on a virtual clock, which receive traffic and sync their histories like
 /// `RolloutService`.
-struct RolloutStage {
+struct RolloutSimulation {
     /// Each host's traffic and its outcomes under a good configuration.
     struct Traffic {
         /// Requests per second per host.
@@ -27,8 +27,8 @@ struct RolloutStage {
     }
 
     struct Node {
-        var machine: RolloutMachine
-        var standing = Standing()
+        var machine: RolloutStateMachine
+        var standing = RolloutNodeStatus()
         var isAlive = true
         /// The network partition.
         ///
@@ -57,7 +57,7 @@ struct RolloutStage {
         (self.traffic, random) = (traffic, SeededGenerator(seed: seed))
         for (name, zone) in zip("abcdefghijklmnop".map(String.init), zones) {
             let skew = UInt64.random(in: 0...7_200_000, using: &random)
-            var node = Node(machine: RolloutMachine(host: name, book: RolloutBook(), now: skew), skew: skew)
+            var node = Node(machine: RolloutStateMachine(host: name, book: RolloutHistory(), now: skew), skew: skew)
             (node.standing.host, node.standing.zone) = (name, zone)
             (node.standing.takesPart, node.standing.isReady, node.standing.listens) = (true, true, true)
             for _ in 0..<60 { request(at: &node) }
@@ -101,7 +101,7 @@ struct RolloutStage {
     /// Restarts a node with its persisted history.
     mutating func restart(_ name: String) {
         guard var node = nodes[name] else { return }
-        node.machine = RolloutMachine(host: name, book: node.machine.book, now: now(at: name))
+        node.machine = RolloutStateMachine(host: name, book: node.machine.book, now: now(at: name))
         (node.isAlive, node.standing.life, node.standing.checked) = (true, node.standing.life + 1, 0)
         node.standing.now = NodeCondition()
         nodes[name] = node
@@ -160,7 +160,7 @@ struct RolloutStage {
         nodes[name]?.machine.lead(standings, living: living, now: now, clock: now)
     }
 
-    private mutating func ask(_ others: [String], by name: String, isLeading: Bool = false) -> [String: Standing] {
+    private mutating func ask(_ others: [String], by name: String, isLeading: Bool = false) -> [String: RolloutNodeStatus] {
         var standings = [name: nodes[name]?.standing]
         for other in others where other != name {
             guard let own = nodes[name]?.machine.book, let theirs = nodes[other]?.machine.book else { continue }

@@ -1,10 +1,10 @@
 import Rollouts
 import Testing
 
-@Suite struct TextDifferenceTests {
+@Suite struct UnifiedDiffTests {
     private func lines(_ old: String, _ new: String) -> [String] {
         func bytes(_ letters: String) -> [UInt8] { letters.utf8.flatMap { [$0, 10] } }
-        return TextDifference.lines(from: bytes(old), to: bytes(new))
+        return UnifiedDiff.lines(from: bytes(old), to: bytes(new))
     }
 
     @Test("hunks match diff -u")

@@ -9,23 +9,23 @@ import Testing
         SharedTable(entries: entries, bytes: 64 << 20, seed: seed)
     }
 
-    private func key(_ number: Int) -> SharedKey { SharedKey(high: 0, low: UInt64(number), kind: 1) }
+    private func key(_ number: Int) -> SharedTableKey { SharedTableKey(high: 0, low: UInt64(number), kind: 1) }
 
-    private func entry(time: UInt64 = 1, end: UInt64 = 100) -> SharedEntry {
-        SharedEntry(time: time, end: end, expiry: 1_000)
+    private func entry(time: UInt64 = 1, end: UInt64 = 100) -> SharedTableEntry {
+        SharedTableEntry(time: time, end: end, expiry: 1_000)
     }
 
-    private func records(of table: SharedTable) -> [SharedKey: SharedEntry] {
-        var all: [SharedKey: SharedEntry] = [:]
+    private func records(of table: SharedTable) -> [SharedTableKey: SharedTableEntry] {
+        var all: [SharedTableKey: SharedTableEntry] = [:]
         table.withParts { for record in $0 { all[record.key] = record.entry } }
         return all
     }
 
     /// Copies all new records through their wire encoding and returns the number of pages.
     @discardableResult
-    private func copy(from source: SharedTable, to target: SharedTable, _ cursor: inout SharedCursor) throws -> Int {
+    private func copy(from source: SharedTable, to target: SharedTable, _ cursor: inout SharedTableCursor) throws -> Int {
         for count in 1... {
-            let page = try #require(Packer.value(SharedPage.self, in: Packer.bytes(source.page(after: cursor))))
+            let page = try #require(Packer.value(SharedTablePage.self, in: Packer.bytes(source.page(after: cursor))))
             target.merge(page.records, now: 0)
             cursor = page.cursor
             if !page.hasMore { return count }
@@ -50,7 +50,7 @@ import Testing
     func ring(seed: UInt64) throws {
         var random = FastGenerator(seed: seed)
         let tables = (1...4).map { table(seed: $0) }
-        var cursors = tables.map { _ in SharedCursor() }
+        var cursors = tables.map { _ in SharedTableCursor() }
         for _ in 0..<300 {
             let own = tables[Int.random(in: 0..<4, using: &random)]
             let made = entry(time: .random(in: 1...5, using: &random), end: .random(in: 1...99, using: &random))
@@ -66,7 +66,7 @@ import Testing
     func pages() throws {
         let (source, target) = (table(), table(seed: 2))
         for number in 0..<30_000 { source.change(key(number)) { _ in entry() } }
-        var cursor = SharedCursor()
+        var cursor = SharedTableCursor()
         #expect(try copy(from: source, to: target, &cursor) == 3)
         #expect(records(of: target).count == 30_000 && source.page(after: cursor).records.isEmpty)
         let restarted = table(seed: 3)

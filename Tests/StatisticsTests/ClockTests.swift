@@ -5,12 +5,12 @@ import Testing
 @Suite("Histories of nodes whose clocks differ")
 struct ClockTests {
     /// Returns a history up to `now` whose request rate rises by one with each step.
-    private func history(until now: UInt64) -> History {
-        let subjects = SubjectList([TallySubject(.node)])
-        var history = History()
-        let last = History.lastStep(at: now)
+    private func history(until now: UInt64) -> TrafficHistory {
+        let subjects = TrafficSubjectList([TrafficSubject(.node)])
+        var history = TrafficHistory()
+        let last = TrafficHistory.lastStep(at: now)
         for place in 0..<20 {
-            history.add([Tally(requestsPerSecond: Double(place))], of: subjects, step: last - 19 + UInt64(place))
+            history.add([TrafficStats(requestsPerSecond: Double(place))], of: subjects, step: last - 19 + UInt64(place))
         }
         return history
     }
@@ -23,20 +23,20 @@ struct ClockTests {
         // Both clocks at the time of the query, one second after a local step was recorded.
         let own: UInt64 = 1_700_000_002_500
         let member = UInt64(Int64(own) + ahead)
-        let question = MemberQuestion(.courses, after: History.lastStep(at: own) - 10, clock: own)
-        let read = try #require(Packer.value(MemberQuestion.self, in: Packer.bytes(question)))
+        let question = StatisticsQuery(.courses, after: TrafficHistory.lastStep(at: own) - 10, clock: own)
+        let read = try #require(Packer.value(StatisticsQuery.self, in: Packer.bytes(question)))
         let shift = read.stepsAhead(of: member)
         let points =
             self.history(until: member).courses(of: nil, after: read.after, shift: shift).list.first?.points ?? []
         // No completed local step is missing, and each is aligned to within one step.
-        let last = try #require(points.last { $0.step <= History.lastStep(at: own) })
-        #expect(last.step == History.lastStep(at: own))
+        let last = try #require(points.last { $0.step <= TrafficHistory.lastStep(at: own) })
+        #expect(last.step == TrafficHistory.lastStep(at: own))
         #expect((9...11).contains(points.count))
         #expect(last.tally.requestsPerSecond >= 18)
     }
 
     @Test("an earlier release sends no clock and gets unshifted steps")
     func earlier() {
-        #expect(MemberQuestion(.courses, after: 7).stepsAhead(of: 1_700_000_000_000) == 0)
+        #expect(StatisticsQuery(.courses, after: 7).stepsAhead(of: 1_700_000_000_000) == 0)
     }
 }

@@ -87,7 +87,7 @@ struct PackerTests {
     @Test("a huge expiry round-trips without a crash")
     func hugeTime() throws {
         let bytes = Packer.bytes(Sent(origin: "lb-1", seconds: .max))
-        let read = try #require(Packer.value(BackendReport.StandingDecision<Int>.self, in: bytes))
+        let read = try #require(Packer.value(BackendReport.ActiveOverride<Int>.self, in: bytes))
         #expect(Packer.bytes(read) == bytes)
         var backend = BackendReport()
         backend.down = .init(reason: "x", seconds: .infinity)
@@ -106,8 +106,8 @@ struct PackerTests {
 
 /// Sample reports.
 enum Sample {
-    static func traffic(_ number: Int) -> Tally {
-        Tally(
+    static func traffic(_ number: Int) -> TrafficStats {
+        TrafficStats(
             requests: UInt64(number * 60),
             failures: UInt64(number % 7),
             inFlight: number % 5,

@@ -8,7 +8,7 @@ struct SessionCountTests {
     /// Counts sessions whose keys these numbers stand for.
     private func count(_ numbers: Range<UInt64>) -> SessionCount {
         var count = SessionCount()
-        for number in numbers { count.insert(Mixing.mix(number)) }
+        for number in numbers { count.insert(HashMixer.mix(number)) }
         return count
     }
 

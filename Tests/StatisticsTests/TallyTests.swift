@@ -3,21 +3,21 @@ import Testing
 @testable import Statistics
 
 @Suite("Traffic counters")
-struct TallyTests {
+struct TrafficStatsTests {
     @Test("rates are computed from two totals at any interval")
     func rates() {
-        let before = Tally(requests: 1_000, failures: 10, inFlight: 9, durations: [100, 0, 5])
-        let after = Tally(requests: 1_100, failures: 11, inFlight: 3, durations: [150, 0, 55])
+        let before = TrafficStats(requests: 1_000, failures: 10, inFlight: 9, durations: [100, 0, 5])
+        let after = TrafficStats(requests: 1_100, failures: 11, inFlight: 3, durations: [150, 0, 55])
         let minute = after.perMinute(since: before, seconds: 10)
-        #expect(minute == Tally(requests: 600, failures: 6, inFlight: 3, durations: [300, 0, 300]))
+        #expect(minute == TrafficStats(requests: 600, failures: 6, inFlight: 3, durations: [300, 0, 300]))
         #expect(minute.requestsPerSecond == 10 && minute.failuresPerSecond == 0.1)
     }
 
     @Test("counter wraparound and resets are handled")
     func wrap() {
-        let before = Tally(requests: 1 << 32 - 10, failures: 500, inFlight: 0)
-        let after = Tally(requests: 1 << 32 + 50, failures: 3, inFlight: 0)
-        #expect(after.perMinute(since: before, seconds: 60) == Tally(requests: 60, failures: 3, inFlight: 0))
+        let before = TrafficStats(requests: 1 << 32 - 10, failures: 500, inFlight: 0)
+        let after = TrafficStats(requests: 1 << 32 + 50, failures: 3, inFlight: 0)
+        #expect(after.perMinute(since: before, seconds: 60) == TrafficStats(requests: 60, failures: 3, inFlight: 0))
     }
 
     @Test(
@@ -27,40 +27,40 @@ struct TallyTests {
         ]
     )
     func quantile(durations: [UInt64], part: Double, seconds: Double) throws {
-        let found = try #require(Tally(requests: 0, failures: 0, inFlight: 0, durations: durations).duration(of: part))
+        let found = try #require(TrafficStats(requests: 0, failures: 0, inFlight: 0, durations: durations).duration(of: part))
         #expect(abs(found - seconds) < 0.000_001)
     }
 
     @Test("quantiles are capped at the last bound and nil without requests")
     func ends() {
-        var durations = [UInt64](repeating: 0, count: Tally.bounds.count + 1)
-        #expect(Tally(requests: 5, failures: 0, inFlight: 0, durations: durations).duration(of: 0.5) == nil)
-        durations[Tally.bounds.count] = 1
-        #expect(Tally(requests: 0, failures: 0, inFlight: 0, durations: durations).duration(of: 0.5) == 60)
+        var durations = [UInt64](repeating: 0, count: TrafficStats.bounds.count + 1)
+        #expect(TrafficStats(requests: 5, failures: 0, inFlight: 0, durations: durations).duration(of: 0.5) == nil)
+        durations[TrafficStats.bounds.count] = 1
+        #expect(TrafficStats(requests: 0, failures: 0, inFlight: 0, durations: durations).duration(of: 0.5) == 60)
     }
 }
 
 @Suite("Traffic rates and history")
-struct HistoryTests {
-    private func list(_ backends: [String]) -> SubjectList {
-        SubjectList(
-            [.node, TallySubject(.pool, "web")] + backends.map { TallySubject(.backend, "web", $0) } + [
-                TallySubject(.listener, "in")
+struct TrafficHistoryTests {
+    private func list(_ backends: [String]) -> TrafficSubjectList {
+        TrafficSubjectList(
+            [.node, TrafficSubject(.pool, "web")] + backends.map { TrafficSubject(.backend, "web", $0) } + [
+                TrafficSubject(.listener, "in")
             ]
         )
     }
 
-    private func reading(_ second: Int, _ subjects: SubjectList, _ counts: [Int]) -> Reading {
-        let tallies = counts.map { Tally(requests: UInt64($0), failures: 0, inFlight: 1) }
-        return Reading(time: .seconds(second), subjects: subjects, counts: TallyList(tallies))
+    private func reading(_ second: Int, _ subjects: TrafficSubjectList, _ counts: [Int]) -> CounterSample {
+        let tallies = counts.map { TrafficStats(requests: UInt64($0), failures: 0, inFlight: 1) }
+        return CounterSample(time: .seconds(second), subjects: subjects, counts: PackedTrafficStats(tallies))
     }
 
     @Test("present rates are those of the last five seconds, also when backends change")
     func readings() {
-        var readings = Readings()
+        var readings = TrafficRateMeter()
         let (one, two) = (list(["a", "b"]), list(["b", "c"]))
         readings.add(reading(0, one, [100, 100, 60, 40, 5]))
-        #expect(readings.present.allSatisfy { $0 == Tally() })
+        #expect(readings.present.allSatisfy { $0 == TrafficStats() })
         readings.add(reading(5, one, [200, 200, 120, 80, 5]))
         #expect(readings.present.map(\.requests) == [1_200, 1_200, 720, 480, 0])
         // A second later the base is still the one five seconds before.
@@ -73,7 +73,7 @@ struct HistoryTests {
     @Test("an incrementally counted report gets each subject's rate")
     func pieces() {
         func report(times: UInt64) -> NodeReport {
-            func tally(_ count: UInt64) -> Tally { Tally(requests: count * times, failures: 0, inFlight: 0) }
+            func tally(_ count: UInt64) -> TrafficStats { TrafficStats(requests: count * times, failures: 0, inFlight: 0) }
             var report = NodeReport(pools: [PoolReport(), PoolReport()])
             (report.traffic, report.listeners) = (tally(1), [ListenerReport()])
             report.listeners[0].traffic = tally(2)
@@ -84,9 +84,9 @@ struct HistoryTests {
             }
             return report
         }
-        var readings = Readings()
+        var readings = TrafficRateMeter()
         for step in 1...2 {
-            var (counted, rest) = (CountedTraffic(), report(times: UInt64(step)))
+            var (counted, rest) = (CounterSampleBuilder(), report(times: UInt64(step)))
             while !rest.pools.isEmpty { counted.add([rest.pools.removeFirst()]) }
             counted.add(rest)
             readings.add(counted, at: .seconds(5 * step))
@@ -98,11 +98,11 @@ struct HistoryTests {
 
     @Test("a history has the steps of the last quarter of an hour, and those after a known one")
     func history() throws {
-        var history = History()
+        var history = TrafficHistory()
         let subjects = list(["a", "b"])
         for step in 1...200 {
             history.add(
-                (0..<5).map { Tally(requests: UInt64(step * 10 + $0), failures: 0, inFlight: 0) },
+                (0..<5).map { TrafficStats(requests: UInt64(step * 10 + $0), failures: 0, inFlight: 0) },
                 of: subjects,
                 step: UInt64(step)
             )
@@ -111,37 +111,37 @@ struct HistoryTests {
         #expect(all.list.map(\.pool) == [nil, "web"])
         #expect(all.list[0].points.map(\.step) == Array(21...200))
         #expect(all.list[1].points.last?.tally.requests == 2_001)
-        let backend = history.courses(of: TallySubject(.backend, "web", "b"), after: 198)
+        let backend = history.courses(of: TrafficSubject(.backend, "web", "b"), after: 198)
         #expect(backend.list.map(\.backend) == ["b"])
         #expect(backend.list[0].points.map(\.tally.requests) == [1_993, 2_003])
-        #expect(history.courses(of: TallySubject(.backend, "web", "x"), after: 0).list.isEmpty)
-        #expect(try #require(Packer.value(Courses.self, in: Packer.bytes(all))) == all)
+        #expect(history.courses(of: TrafficSubject(.backend, "web", "x"), after: 0).list.isEmpty)
+        #expect(try #require(Packer.value(TimeSeriesSet.self, in: Packer.bytes(all))) == all)
     }
 
     @Test("steps are numbered by the wall clock, even at the epoch")
     func steps() {
-        #expect([0, 4_999, 5_000, 10_000, 14_999].map { History.lastStep(at: $0) } == [0, 0, 0, 1, 1])
+        #expect([0, 4_999, 5_000, 10_000, 14_999].map { TrafficHistory.lastStep(at: $0) } == [0, 0, 0, 1, 1])
     }
 
     @Test("setting the clock back replaces the later steps")
     func clock() {
-        var history = History()
+        var history = TrafficHistory()
         let subjects = list([])
-        for step in [5, 6, 7, 6, 7] as [UInt64] { history.add([Tally()], of: subjects, step: step) }
+        for step in [5, 6, 7, 6, 7] as [UInt64] { history.add([TrafficStats()], of: subjects, step: step) }
         #expect(history.courses(of: nil, after: 0).list[0].points.map(\.step) == [5, 6, 7])
     }
 
     @Test("a backend's time series continues while others are added and removed")
     func changes() {
-        var history = History()
+        var history = TrafficHistory()
         for step in 1...5 {
             let names = (step..<step + 3).map { "\($0)" }
-            let tallies = (0..<5).map { Tally(requests: UInt64(step * 10 + $0), failures: 0, inFlight: 0) }
+            let tallies = (0..<5).map { TrafficStats(requests: UInt64(step * 10 + $0), failures: 0, inFlight: 0) }
             history.add(tallies, of: list(names), step: UInt64(step))
         }
         // The clock goes back to a step with other backends.
-        history.add((0..<5).map { Tally(requests: UInt64($0), failures: 0, inFlight: 0) }, of: list(["3"]), step: 4)
-        let course = history.courses(of: TallySubject(.backend, "web", "3"), after: 0).list.first
+        history.add((0..<5).map { TrafficStats(requests: UInt64($0), failures: 0, inFlight: 0) }, of: list(["3"]), step: 4)
+        let course = history.courses(of: TrafficSubject(.backend, "web", "3"), after: 0).list.first
         #expect(course?.points.map(\.step) == [1, 2, 3])
         #expect(course?.points.map(\.tally.requests) == [14, 23, 32])
         #expect(history.courses(of: nil, after: 0).list.map(\.points.count) == [4, 4])
@@ -149,7 +149,7 @@ struct HistoryTests {
 
     @Test("a thousand backends take less than 4 MB for a quarter of an hour")
     func size() {
-        var history = History()
+        var history = TrafficHistory()
         let subjects = list((0..<1_000).map { "10.0.0.\($0):8000" })
         let tallies = subjects.hashes.indices.map { Sample.traffic($0) }
         for step in 1...180 { history.add(tallies, of: subjects, step: UInt64(step)) }
@@ -158,25 +158,25 @@ struct HistoryTests {
 
     @Test("backends without traffic take no room in steps, however often others come and go")
     func idle() {
-        var history = History()
+        var history = TrafficHistory()
         for step in 1...400 {
             let subjects = list((step..<step + 1_000).map { "\($0)" })
-            history.add(subjects.hashes.map { _ in Tally() }, of: subjects, step: UInt64(step))
+            history.add(subjects.hashes.map { _ in TrafficStats() }, of: subjects, step: UInt64(step))
         }
         #expect(history.byteCount < 40_000)
-        let course = history.courses(of: TallySubject(.backend, "web", "300"), after: 0).list.first
-        #expect(course?.points == (221...300).map { .init(step: $0, tally: Tally()) })
+        let course = history.courses(of: TrafficSubject(.backend, "web", "300"), after: 0).list.first
+        #expect(course?.points == (221...300).map { .init(step: $0, tally: TrafficStats()) })
     }
 
     @Test("a re-added backend has one time series with a gap, even after the clock is set back")
     func gap() {
-        var history = History()
+        var history = TrafficHistory()
         func add(_ step: UInt64, _ names: [String]) {
-            let tallies = names.map { Tally(requests: $0 == "a" ? step : 99, failures: 0, inFlight: 0) }
-            history.add([Tally(), Tally()] + tallies, of: list(names), step: step)
+            let tallies = names.map { TrafficStats(requests: $0 == "a" ? step : 99, failures: 0, inFlight: 0) }
+            history.add([TrafficStats(), TrafficStats()] + tallies, of: list(names), step: step)
         }
         func requests() -> [[UInt32]] {
-            let courses = history.courses(of: TallySubject(.backend, "web", "a"), after: 0)
+            let courses = history.courses(of: TrafficSubject(.backend, "web", "a"), after: 0)
             return courses.list.map { $0.points.map(\.tally.requests) }
         }
         add(1, ["a", "b"])
@@ -191,10 +191,10 @@ struct HistoryTests {
 
     @Test("the time series of several nodes are summed step by step")
     func sum() {
-        func courses(_ pool: String, _ steps: [UInt64]) -> Courses {
-            var course = TrafficCourse(TallySubject(.pool, pool))
-            course.points = steps.map { .init(step: $0, tally: Tally(requests: $0, failures: 0, inFlight: 0)) }
-            var courses = Courses()
+        func courses(_ pool: String, _ steps: [UInt64]) -> TimeSeriesSet {
+            var course = TrafficTimeSeries(TrafficSubject(.pool, pool))
+            course.points = steps.map { .init(step: $0, tally: TrafficStats(requests: $0, failures: 0, inFlight: 0)) }
+            var courses = TimeSeriesSet()
             courses.list = [course]
             return courses
         }
@@ -208,7 +208,7 @@ struct HistoryTests {
 }
 
 @Suite("Summing node reports")
-struct NumbersSumTests {
+struct ReportSumTests {
     @Test("traffic is summed, and members with a differing backend state are listed")
     func sum() throws {
         var sum = Sample.report(backends: 3)
@@ -239,16 +239,16 @@ struct NumbersSumTests {
         var sum = numbers
         sum.add(try #require(Packer.value(NodeReport.self, in: Packer.bytes(numbers))), of: "lb-2")
         #expect(sum.pools.count == 1)
-        var course = TrafficCourse(TallySubject(.pool, "web"))
-        course.points = [.init(step: .max, tally: Tally()), .init(step: .max - 1, tally: Tally())]
-        var courses = Courses()
+        var course = TrafficTimeSeries(TrafficSubject(.pool, "web"))
+        course.points = [.init(step: .max, tally: TrafficStats()), .init(step: .max - 1, tally: TrafficStats())]
+        var courses = TimeSeriesSet()
         courses.list = [course]
-        _ = CoursesDocument(courses)
+        _ = TimeSeriesDocument(courses)
     }
 }
 
-extension SubjectList {
-    convenience init(_ all: [TallySubject]) {
+extension TrafficSubjectList {
+    convenience init(_ all: [TrafficSubject]) {
         let heads = all.filter { [.node, .pool].contains($0.kind) }
         self.init(hashes: all.map(\.hashValue), heads: heads, recorded: heads.count + all.count { $0.kind == .backend })
     }

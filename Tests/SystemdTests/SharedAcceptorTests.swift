@@ -215,7 +215,7 @@ struct SharedAcceptorTests {
 
     @Test("a descriptor that is not a listening socket is reported as broken")
     func broken() throws {
-        let told = Told()
+        let told = ReportedError()
         var hooks = SharedAcceptor.Hooks { close($0) }
         hooks.broken = { told.code.store($0, ordering: .releasing) }
         var ends: [CInt] = [-1, -1]
@@ -228,7 +228,7 @@ struct SharedAcceptorTests {
         acceptor.stop()
     }
 
-    private final class Told: Sendable {
+    private final class ReportedError: Sendable {
         let code = Atomic<CInt>(0)
     }
 

@@ -4,7 +4,7 @@ import Testing
 @testable import Tracing
 
 /// Fuzz tests for input from clients and collectors.
-@Suite("Fuzzing trace headers and OTLP responses") struct ReadingTrials {
+@Suite("Fuzzing trace headers and OTLP responses") struct TraceParsingFuzzTests {
     @Test func contextTrials() async throws {
         let valid = Array("00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01".utf8)
         try await tryInputs(2_000) { maker in
@@ -19,7 +19,7 @@ import Testing
     @Test func answerTrials() async throws {
         let answer: [UInt8] = [0x0A, 7, 0x08, 2, 0x12, 3, 0x6F, 0x6C, 0x64]
         try await tryInputs(2_000) { maker in
-            let part = PartialSuccess(maker.mutated(answer))
+            let part = OTLPPartialSuccess(maker.mutated(answer))
             try #require(part.reason.utf8.count <= 1_500)
         }
     }

@@ -71,7 +71,7 @@ import Testing
         // ExportTraceServiceResponse { partial_success { rejected_spans: 2, error_message: "old" } }
         let part: [UInt8] = [0x0A, 7, 0x08, 2, 0x12, 3, 0x6F, 0x6C, 0x64]
         #expect(SpanQueue.Outcome(status: 200, retryAfter: nil, body: part) == .taken(refused: 2))
-        #expect(PartialSuccess(part).reason == "old")
+        #expect(OTLPPartialSuccess(part).reason == "old")
         #expect(SpanQueue.Outcome(status: 200, retryAfter: nil, body: Array("{}".utf8)) == .taken(refused: 0))
         #expect(SpanQueue.Outcome(status: 429, retryAfter: "7", body: []) == .postponed(seconds: 7))
         #expect(SpanQueue.Outcome(status: 503, retryAfter: "soon", body: []) == .postponed(seconds: nil))

@@ -5,10 +5,10 @@ import Testing
 @Suite("OTLP span encoding") struct SpanRecordTests {
     /// A message's fields, by number and in their order.
     private struct Message {
-        var fields: [(field: Int, value: WireReader.Value)] = []
+        var fields: [(field: Int, value: ProtobufReader.Value)] = []
 
         init(_ bytes: [UInt8]) {
-            var reader = WireReader(bytes[...])
+            var reader = ProtobufReader(bytes[...])
             while let next = reader.next() { self.fields.append(next) }
         }
 
@@ -76,7 +76,7 @@ import Testing
         let attributes = span.attributes(9)
         #expect(attributes.prefix(3) == ["a=b", "number=503", "wrong=a\u{FFFD}b"])
         // The truncated value and its ellipsis fit the limit.
-        #expect(attributes[3] == "long=" + String(repeating: "é", count: (SpanText.limit - 3) / 2) + "…")
+        #expect(attributes[3] == "long=" + String(repeating: "é", count: (SpanSanitizer.limit - 3) / 2) + "…")
         let event = Message(span.all(11).first ?? [])
         #expect(event.number(1) == 1_500 && event.text(2) == "retry" && event.attributes(3) == ["backend=b1"])
     }
@@ -84,7 +84,7 @@ import Testing
     @Test func a_long_state_keeps_whole_members() {
         let members = (0..<20).map { "v\($0)=" + String(repeating: "x", count: 250) }
         let kept = Array(members.joined(separator: ",").utf8).withUnsafeBytes {
-            String(decoding: SpanText.members(of: $0), as: UTF8.self)
+            String(decoding: SpanSanitizer.members(of: $0), as: UTF8.self)
         }
         #expect(kept == members.prefix(16).joined(separator: ","))
     }
@@ -111,7 +111,7 @@ import Testing
             var record = SpanRecord(context, parent: nil)
             record.end(as: "GET", times: (1, 2), hasFailed: false, into: &batch)
         }
-        let source = SpanSource([("service.name", "apus"), ("zone", "a")], version: "1.2")
+        let source = OTLPRequestEncoder([("service.name", "apus"), ("zone", "a")], version: "1.2")
         let message = Message(source.message(with: [batch, batch]))
         let resource = Message(message.all(1).first ?? [])
         #expect(Message(resource.all(1).first ?? []).attributes(1) == ["service.name=apus", "zone=a"])

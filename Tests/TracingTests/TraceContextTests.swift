@@ -42,7 +42,7 @@ import Testing
     private static func zeros(_ count: Int) -> String { String(repeating: "0", count: count) }
 
     @Test func a_sampler_takes_its_share() {
-        var random = InputMaker(seed: 1)
+        var random = FuzzInputGenerator(seed: 1)
         func share(_ millionths: Int) -> Double {
             let sampler = SpanSampler(share: millionths)
             let sampled = (0..<20_000).count { _ in

@@ -53,12 +53,12 @@ struct CommandLineTests {
     @Test("older command names are aliases of the current ones")
     func aliases() throws {
         for name in ["dashboard", "page"] {
-            let command = try Apus.parseAsRoot([name]) as? PageCommand
+            let command = try Apus.parseAsRoot([name]) as? DashboardCommand
             #expect(command != nil, "\(name)")
         }
         for (name, removal) in [("overrides", "remove"), ("decisions", "take-back")] {
-            let list = try Apus.parseAsRoot([name]) as? DecisionsCommand.List
-            let remove = try Apus.parseAsRoot([name, removal, "api/one"]) as? DecisionsCommand.TakeBack
+            let list = try Apus.parseAsRoot([name]) as? OverridesCommand.List
+            let remove = try Apus.parseAsRoot([name, removal, "api/one"]) as? OverridesCommand.Remove
             #expect(list != nil && remove != nil, "\(name)")
         }
     }

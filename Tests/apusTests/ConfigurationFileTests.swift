@@ -17,10 +17,10 @@ struct ConfigurationFileTests {
         return try ConfigurationFile.load(path: "\(folder.path)/apus.yaml") { Issue.record("\($0)") }
     }
 
-    private struct NoFolder: Error {}
+    private struct NoDirectory: Error {}
 
     private static func folder() throws -> PrivateDirectory {
-        guard let folder = PrivateDirectory() else { throw NoFolder() }
+        guard let folder = PrivateDirectory() else { throw NoDirectory() }
         return folder
     }
 
@@ -50,7 +50,7 @@ struct ConfigurationFileTests {
         do {
             _ = try load(["apus.yaml": text], in: folder)
             Issue.record("a circle was read")
-        } catch let error as BadConfiguration {
+        } catch let error as InvalidConfigurationError {
             #expect(error.lines.count == 1)
             #expect(error.lines.first?.contains("part-1.yaml is the configuration itself") == true)
         }
@@ -69,7 +69,7 @@ struct ConfigurationFileTests {
         do {
             _ = try load(["apus.yaml": text], in: folder)
             Issue.record("it was read")
-        } catch let error as BadConfiguration {
+        } catch let error as InvalidConfigurationError {
             let line = try #require(error.lines.first)
             #expect(line.contains("`apus import ") == (program != nil), "\(line)")
             if let program { #expect(line.contains(":1:1: error: is for \(program), not for Apus")) }
@@ -95,7 +95,7 @@ struct ConfigurationFileTests {
         do {
             _ = try load(["apus.yaml": "include: part-*.yaml\n" + Self.pool("a")], in: folder)
             Issue.record("a pipe without content was read")
-        } catch let error as BadConfiguration {
+        } catch let error as InvalidConfigurationError {
             #expect(error.lines.contains { $0.contains("it is a pipe, and nobody writes to it") })
         }
     }
@@ -105,7 +105,7 @@ struct ConfigurationFileTests {
         let folder = try Self.folder()
         let path = folder.path
         #expect(
-            throws: BadConfiguration(["\(path):1:1: error: is a directory; name a file, such as \(path)/apus.yaml"])
+            throws: InvalidConfigurationError(["\(path):1:1: error: is a directory; name a file, such as \(path)/apus.yaml"])
         ) {
             try ConfigurationFile.load(path: path) { _ in }
         }

@@ -5,7 +5,7 @@ import Testing
 @testable import apus
 
 @Suite("Waiting for a drained backend")
-struct DrainWaitTests {
+struct DrainMonitorTests {
     private func backend(_ state: BackendReport.State, local: Int = 0, cluster: Int) -> BackendReport {
         var backend = BackendReport()
         (backend.name, backend.state, backend.inFlight) = ("one", state, .init(local: local, cluster: cluster))
@@ -14,7 +14,7 @@ struct DrainWaitTests {
 
     @Test("the whole cluster's count must stay zero for a while")
     func settles() {
-        var wait = DrainWait()
+        var wait = DrainMonitor()
         #expect(wait.saw(backend(.draining, cluster: 3), now: .zero) == .waiting(inFlight: 3))
         #expect(wait.saw(backend(.draining, cluster: 0), now: .seconds(1)) == .waiting(inFlight: 0))
         #expect(wait.saw(backend(.draining, cluster: 0), now: .seconds(1.9)) == .waiting(inFlight: 0))
@@ -27,14 +27,14 @@ struct DrainWaitTests {
 
     @Test("the local count applies even if the cluster count is zero")
     func ownCount() {
-        var wait = DrainWait()
+        var wait = DrainMonitor()
         #expect(wait.saw(backend(.draining, local: 2, cluster: 0), now: .zero) == .waiting(inFlight: 2))
         #expect(wait.saw(backend(.draining, local: 2, cluster: 0), now: .seconds(9)) == .waiting(inFlight: 2))
     }
 
     @Test("a backend with sticky sessions is never idle")
     func sessions() {
-        var wait = DrainWait()
+        var wait = DrainMonitor()
         var kept = backend(.draining, cluster: 0)
         kept.keepsSessions = true
         #expect(wait.saw(kept, now: .zero) == .waiting(inFlight: 0))
@@ -46,10 +46,10 @@ struct DrainWaitTests {
 
     @Test("an unreachable or suspected member prevents success")
     func unheard() {
-        let gone = Unheard([.fixture("a", isOwn: true), .fixture("z", .dead, gone: 5)], .fixture())
-        let suspected = Unheard([.fixture("a", isOwn: true), .fixture("z", .suspect)], .fixture())
-        let whole = Unheard([.fixture("a", isOwn: true), .fixture("z")], .fixture())
-        var wait = DrainWait()
+        let gone = UnreachableMembers([.fixture("a", isOwn: true), .fixture("z", .dead, gone: 5)], .fixture())
+        let suspected = UnreachableMembers([.fixture("a", isOwn: true), .fixture("z", .suspect)], .fixture())
+        let whole = UnreachableMembers([.fixture("a", isOwn: true), .fixture("z")], .fixture())
+        var wait = DrainMonitor()
         let idle = backend(.draining, cluster: 0)
         #expect(wait.saw(idle, unheard: whole, now: .zero) == .waiting(inFlight: 0))
         // The member dies while the command waits.
@@ -65,7 +65,7 @@ struct DrainWaitTests {
 
     @Test("waiting ends if the backend is removed or undrained")
     func ends() {
-        var wait = DrainWait()
+        var wait = DrainMonitor()
         #expect(wait.saw(nil, now: .zero) == .ended("is gone from the configuration"))
         #expect(wait.saw(backend(.up, cluster: 0), now: .zero) == .ended("is not draining any more"))
     }

@@ -8,27 +8,27 @@ import Testing
 
 /// Fuzzes the demo's line protocols and the parsing of systemd unit files.
 @Suite("Line parser fuzz tests")
-struct LineTrials {
+struct LineParsingFuzzTests {
     @Test("demo lines round-trip, and mutated lines do not crash")
     func demo() async throws {
         try await tryInputs(1_000) { maker in
-            var report = BackendLine()
+            var report = DemoBackendReport()
             (report.requests, report.failures) = (maker.below(1 << 40), maker.below(9))
             report.samples = (0..<maker.below(4)).map { .init(moment: $0, inFlight: maker.below(99)) }
-            try #require(BackendLine(line: report.line) == report)
+            try #require(DemoBackendReport(line: report.line) == report)
             var load = LoadResults()
             (load.broken, load.p99, load.answersByNode) = (maker.below(9), maker.below(1 << 40), [maker.below(9)])
             try #require(LoadResults(line: load.line) == load)
             let orders = [
-                LoadOrder.ports([1 + maker.below(65_535)]), .kill(maker.below(9)), .back(1, port: 80), .rate(9),
+                LoadGeneratorCommand.ports([1 + maker.below(65_535)]), .kill(maker.below(9)), .back(1, port: 80), .rate(9),
                 .window, .end,
             ]
             let order = maker.element(orders)
-            try #require(LoadOrder(line: order.line) == order)
+            try #require(LoadGeneratorCommand(line: order.line) == order)
             for line in [report.line, load.line, order.line] {
                 let changed = maker.mutated(line, pieces: [" ", ":", "-", "0", "99999999999999999999", "{", "\""])
-                if let read = BackendLine(line: changed) { try #require(BackendLine(line: read.line) == read) }
-                if let read = LoadOrder(line: changed) { try #require(LoadOrder(line: read.line) == read) }
+                if let read = DemoBackendReport(line: changed) { try #require(DemoBackendReport(line: read.line) == read) }
+                if let read = LoadGeneratorCommand(line: changed) { try #require(LoadGeneratorCommand(line: read.line) == read) }
                 _ = LoadResults(line: changed)
             }
         }

@@ -5,7 +5,7 @@ import Testing
 @testable import apus
 
 @Suite("Clients of a host whose instances cannot start")
-struct QueuedClientTests {
+struct BacklogRejectorTests {
     /// Returns a socket listening on an ephemeral port, and its address.
     private func listener() throws -> (socket: CInt, address: sockaddr_in) {
         let listener = socket(AF_INET, CInt(SOCK_STREAM.rawValue), 0)
@@ -49,7 +49,7 @@ struct QueuedClientTests {
         let silent = try self.client(address, saying: "")
         let web = try self.client(address, saying: "GET / HTTP/1.1\r\nHost: a\r\n\r\n")
         let secure = try self.client(address, saying: "\u{16}\u{3}\u{1}")
-        QueuedClients([listener]).refuse()
+        BacklogRejector([listener]).refuse()
         let answer = self.answer(to: web)
         #expect(answer.hasPrefix("HTTP/1.1 503 Service Unavailable\r\n"))
         let parts = answer.split(separator: "\r\n\r\n", maxSplits: 1)

@@ -31,7 +31,7 @@ struct TokenOptionTests {
     @Test("an unreadable explicit file is an error")
     func missing() throws {
         let option = try TokenOption.parse(["--token-file", "/nonexistent"])
-        #expect(throws: TokenFile.Fault.self) { try option.token(for: .ip("127.0.0.1", port: 9901)) }
+        #expect(throws: TokenFile.LoadError.self) { try option.token(for: .ip("127.0.0.1", port: 9901)) }
     }
 
     @Test("the default token is not sent to a remote node")

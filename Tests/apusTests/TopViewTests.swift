@@ -24,7 +24,7 @@ struct TopViewTests {
         )
     }
 
-    private func backend(_ name: String, _ state: BackendReport.State, _ traffic: Tally = Tally()) -> BackendReport {
+    private func backend(_ name: String, _ state: BackendReport.State, _ traffic: TrafficStats = TrafficStats()) -> BackendReport {
         var backend = BackendReport()
         (backend.name, backend.state, backend.traffic) = (name, state, traffic)
         backend.down = state == .down ? .init(reason: "connection refused", seconds: 3_725) : nil
@@ -32,9 +32,9 @@ struct TopViewTests {
         return backend
     }
 
-    private func overview(_ backends: [BackendReport], members: [MemberReport] = []) -> Overview {
-        var (pool, overview) = (PoolReport(), Overview())
-        let traffic = Tally(requestsPerSecond: 1_234.5, failuresPerSecond: 12.3, inFlight: 7, slowest: 0.0234)
+    private func overview(_ backends: [BackendReport], members: [MemberReport] = []) -> ClusterOverview {
+        var (pool, overview) = (PoolReport(), ClusterOverview())
+        let traffic = TrafficStats(requestsPerSecond: 1_234.5, failuresPerSecond: 12.3, inFlight: 7, slowest: 0.0234)
         (pool.name, pool.traffic, pool.backends) = ("api", traffic, backends)
         (overview.node, overview.members) = ("lb-1", members)
         if !members.isEmpty {
@@ -51,7 +51,7 @@ struct TopViewTests {
             member("lb-1", .alive, inFlight: 4, rate: 99.6), member("lb-2", .suspect, inFlight: 6, rate: 50),
             member("lb-3", .dead, inFlight: 0, rate: 1_000),
         ]
-        let busy = Tally(requestsPerSecond: 1_000, failuresPerSecond: 0.5, inFlight: 5, slowest: 1.25)
+        let busy = TrafficStats(requestsPerSecond: 1_000, failuresPerSecond: 0.5, inFlight: 5, slowest: 1.25)
         let lines = TopView(overview([backend("one", .up, busy), backend("two", .down)], members: members)).lines
         #expect(
             lines.map(\.text) == [
@@ -82,7 +82,7 @@ struct TopViewTests {
     @Test("long values wrap instead of being truncated", arguments: [80, 132])
     func long(columns: Int) {
         let name = "app-7d9f8b6c5d-x2x9z.default.svc.cluster.example.com:8000"
-        let busy = Tally(requestsPerSecond: 9_999_999, failuresPerSecond: 9_999_999, inFlight: 65_535, slowest: 60)
+        let busy = TrafficStats(requestsPerSecond: 9_999_999, failuresPerSecond: 9_999_999, inFlight: 65_535, slowest: 60)
         var down = backend(name, .down, busy)
         down.down?.reason = String(repeating: "certificate is for another name ", count: 5)
         let lines = TopView(overview([down]), columns: columns).lines.map(\.text)

@@ -50,14 +50,14 @@ extension StatusReport {
 }
 
 @Suite("Members that an override does not reach")
-struct UnheardTests {
+struct UnreachableMembersTests {
     private let own = MemberReport.fixture("a", isOwn: true)
 
     @Test("live and departed members cause no warning")
     func nothing() {
         for unheard in [
-            Unheard([own, .fixture("b"), .fixture("c", .left, gone: 3)], .fixture()),
-            Unheard([own], .fixture(hasCluster: false)), Unheard([own], .fixture(cutOff: nil)),
+            UnreachableMembers([own, .fixture("b"), .fixture("c", .left, gone: 3)], .fixture()),
+            UnreachableMembers([own], .fixture(hasCluster: false)), UnreachableMembers([own], .fixture(cutOff: nil)),
         ] {
             #expect(unheard.warnings == [] && unheard.failure == nil && unheard.doubtful == [])
         }
@@ -65,7 +65,7 @@ struct UnheardTests {
 
     @Test("a recently lost member fails a wait, and a long-lost one does not")
     func dead() {
-        let unheard = Unheard(
+        let unheard = UnreachableMembers(
             [own, .fixture("b", .dead, gone: 599), .fixture("c", .dead, gone: 600), .fixture("d", .dead, age: nil)],
             .fixture()
         )
@@ -78,41 +78,41 @@ struct UnheardTests {
             unheard.warningOfOld.first?.hasPrefix("not notified, presumed gone: c, unreachable for 10m 0s; d. ")
                 == true
         )
-        #expect(Unheard([own, .fixture("c", .dead, gone: 600)], .fixture()).failure == nil)
+        #expect(UnreachableMembers([own, .fixture("c", .dead, gone: 600)], .fixture()).failure == nil)
     }
 
     @Test("with an older release, the age of the last report is used")
     func older() {
-        #expect(Unheard([own, .fixture("b", .dead, age: 20)], .fixture(cutOff: nil)).recent.map(\.name) == ["b"])
-        #expect(Unheard([own, .fixture("b", .dead, age: 900)], .fixture(cutOff: nil)).old.map(\.name) == ["b"])
+        #expect(UnreachableMembers([own, .fixture("b", .dead, age: 20)], .fixture(cutOff: nil)).recent.map(\.name) == ["b"])
+        #expect(UnreachableMembers([own, .fixture("b", .dead, age: 900)], .fixture(cutOff: nil)).old.map(\.name) == ["b"])
     }
 
     @Test("a long list of lost members is truncated")
     func many() {
         let dead = (0..<150).map { MemberReport.fixture("m\($0)", .dead, gone: 4_000) }
-        let line = Unheard([own] + dead, .fixture()).warningOfOld.first ?? ""
+        let line = UnreachableMembers([own] + dead, .fixture()).warningOfOld.first ?? ""
         #expect(line.contains("; and 145 more. ") && line.count < 400)
     }
 
     @Test("an isolated node reports that no member was notified")
     func isolated() {
-        let alone = Unheard([own], .fixture(cutOff: true, uptime: 30))
+        let alone = UnreachableMembers([own], .fixture(cutOff: true, uptime: 30))
         #expect(alone.failure?.contains("the other members in cluster.join, unreachable for 30s") == true)
-        #expect(Unheard([own, .fixture("b", .left, gone: 9)], .fixture(cutOff: true, uptime: 30)).warnings == [])
-        let longAlone = Unheard([own], .fixture(cutOff: true, uptime: 700))
+        #expect(UnreachableMembers([own, .fixture("b", .left, gone: 9)], .fixture(cutOff: true, uptime: 30)).warnings == [])
+        let longAlone = UnreachableMembers([own], .fixture(cutOff: true, uptime: 700))
         #expect(longAlone.failure == nil && longAlone.warnings.count == 1)
-        let nameless = Unheard([.fixture("a"), .fixture("b")], .fixture())
+        let nameless = UnreachableMembers([.fixture("a"), .fixture("b")], .fixture())
         #expect(nameless.failure?.contains("has a name conflict") == true && nameless.warnings.count == 1)
     }
 
     @Test("a member silent since the override is suspected")
     func silent() {
         let members = [own, .fixture("b", age: 1.5), .fixture("c", age: 0.1), .fixture("d", age: 3, isTCPOnly: true)]
-        #expect(Unheard(members, .fixture(), since: 1).doubtful == ["b"])
-        #expect(Unheard(members, .fixture(), since: 2).doubtful == [])
-        #expect(Unheard(members, .fixture()).doubtful == [])
+        #expect(UnreachableMembers(members, .fixture(), since: 1).doubtful == ["b"])
+        #expect(UnreachableMembers(members, .fixture(), since: 2).doubtful == [])
+        #expect(UnreachableMembers(members, .fixture()).doubtful == [])
         // In a large cluster, load reports are relayed indirectly.
         let crowd = (0..<70).map { MemberReport.fixture("m\($0)", age: 20) }
-        #expect(Unheard(members + crowd, .fixture(), since: 1).doubtful == [])
+        #expect(UnreachableMembers(members + crowd, .fixture(), since: 1).doubtful == [])
     }
 }

@@ -5,7 +5,7 @@ import Benchmark
 /// Writing, sealing and opening a packet with the load of 50 backends.
 func benchmarkGossip() {
     let counts = (0..<50).map { LoadReport.BackendCount(key: BackendKey(rawValue: $0 &* 0x9E37_79B9), inFlight: 7) }
-    let part = LoadPart(sequence: 1_000, report: LoadReport(counts: counts, inFlight: 350))
+    let part = LoadMessage(sequence: 1_000, report: LoadReport(counts: counts, inFlight: 350))
     Benchmark("gossip-encode-a-report") { benchmark in
         for _ in benchmark.scaledIterations {
             var writer = PayloadWriter(limit: 1_100)
@@ -32,7 +32,7 @@ func benchmarkGossip() {
 }
 
 /// Two members with the same key, and the payload that one sends.
-private func samplePackets(_ part: LoadPart) throws -> (PacketSealer, PacketOpener, payload: [UInt8]) {
+private func samplePackets(_ part: LoadMessage) throws -> (PacketSealer, PacketOpener, payload: [UInt8]) {
     var writer = PayloadWriter(limit: 1_100)
     guard writer.load(part), let key = ClusterKey(bytes: Array(0..<32)), let ring = KeyRing([key]) else {
         throw UnexpectedResult()

@@ -5,7 +5,7 @@ import Cryptography
 /// The reason an OIDC login failed.
 ///
 /// It contains no secrets and is safe to log.
-package enum SignInFault: Error, Sendable, Equatable {
+package enum OIDCError: Error, Sendable, Equatable {
     /// The provider denied the login, or its token is invalid.
     case refused(String)
     /// The provider is unreachable or sent a malformed response.
@@ -26,10 +26,10 @@ package enum SignInFault: Error, Sendable, Equatable {
 }
 
 /// A provider's discovery document (OpenID Connect Discovery 1.0), and builders for requests to it.
-package struct ProviderFacts: Sendable, Equatable {
+package struct OIDCProviderMetadata: Sendable, Equatable {
     package typealias Pairs = [(name: String, value: String)]
 
-    private let client: Route.OpenID.Client
+    private let client: Route.OIDC.Client
     private let authorization: String
     package let token: String
     package let keys: String
@@ -44,12 +44,12 @@ package struct ProviderFacts: Sendable, Equatable {
         (issuer.hasSuffix("/") ? String(issuer.dropLast()) : issuer) + "/.well-known/openid-configuration"
     }
 
-    package init(document: [UInt8], for client: Route.OpenID.Client) throws(SignInFault) {
-        guard let facts = TokenValue.object(document), let issuer = facts["issuer"]?.text else {
+    package init(document: [UInt8], for client: Route.OIDC.Client) throws(OIDCError) {
+        guard let facts = JWTValue.object(document), let issuer = facts["issuer"]?.text else {
             throw .unavailable("the discovery document is not a JSON object with an issuer")
         }
         guard issuer.utf8.elementsEqual(client.issuer.utf8) else {
-            throw .unavailable("issuer mismatch: set issuer to the provider's \(PlainText.of(issuer, bytesMax: 200))")
+            throw .unavailable("issuer mismatch: set issuer to the provider's \(TextSanitizer.of(issuer, bytesMax: 200))")
         }
         func url(_ name: String) -> String? {
             // Only a local issuer may use plain HTTP.
@@ -78,7 +78,7 @@ package struct ProviderFacts: Sendable, Equatable {
     // MARK: Front channel
 
     /// The authorization URL to which the user is redirected.
-    package func signInURL(_ attempt: SignInAttempt, state: String, callback: String) -> String {
+    package func signInURL(_ attempt: OIDCLoginAttempt, state: String, callback: String) -> String {
         let challenge = Base64.text(of: SHA256.hash(Array(attempt.verifier.utf8)), as: .url)
         return Self.url(
             authorization,
@@ -134,5 +134,5 @@ package struct ProviderFacts: Sendable, Equatable {
         pairs.map { "\($0.name)=\(escaped($0.value))" }.joined(separator: "&")
     }
 
-    private static func escaped(_ text: String) -> String { PercentText.escaped(text.utf8) }
+    private static func escaped(_ text: String) -> String { PercentEncoding.escaped(text.utf8) }
 }

@@ -6,7 +6,7 @@ package import Statistics
 /// Encrypts the OIDC state stored in browsers.
 ///
 /// Any node with the cluster key can decrypt it, but only for the same host and client.
-package struct SignInSeal: Sendable {
+package struct OIDCSealer: Sendable {
     /// The size of the random salt from which each message's key is derived, so that no key is used twice.
     private static let saltSize = 16
 
@@ -19,7 +19,7 @@ package struct SignInSeal: Sendable {
     /// The first is used for sealing.
     private let codes: [HMACSHA256]
 
-    package init(secrets: [SymmetricKey], client: Route.OpenID.Client) {
+    package init(secrets: [SymmetricKey], client: Route.OIDC.Client) {
         // Include the lifetime, so that a route with short sessions rejects cookies issued for long ones.
         let parts = [client.issuer, client.id, "\(client.lifetime.components.seconds)"] + client.scopes.sorted()
         let purpose = Array(parts.joined(separator: "\n").utf8)
@@ -78,7 +78,7 @@ extension RandomNumberGenerator {
 /// A login in progress.
 ///
 /// It is sealed into the `state` parameter so that any node can complete it.
-package struct SignInAttempt: Packable, Sendable, Equatable {
+package struct OIDCLoginAttempt: Packable, Sendable, Equatable {
     /// The time allowed to complete a login, in milliseconds.
     package static let lifetime: UInt64 = 1_800_000
 
@@ -100,7 +100,7 @@ package struct SignInAttempt: Packable, Sendable, Equatable {
 
     /// The PKCE code verifier (RFC 7636).
     package var verifier: String { Base64.text(of: derived("verifier"), as: .url) }
-    package var nonce: String { SignInSession(self, end: 0).nonce }
+    package var nonce: String { OIDCSession(self, end: 0).nonce }
 
     /// The ID of the resulting session.
     package var id: (high: UInt64, low: UInt64) {

@@ -4,7 +4,7 @@ import Cryptography
 package import Statistics
 
 /// The tokens issued for an authorization code or refresh token.
-package struct IssuedTokens: Sendable, Equatable {
+package struct OIDCTokenResponse: Sendable, Equatable {
     package let id: String?
     package let access: String?
     let refresh: String?
@@ -12,10 +12,10 @@ package struct IssuedTokens: Sendable, Equatable {
     let lifetime: Double?
 
     /// Parses a token endpoint response.
-    package init(status: Int, body: [UInt8]) throws(SignInFault) {
-        let answer = TokenValue.object(body)
+    package init(status: Int, body: [UInt8]) throws(OIDCError) {
+        let answer = JWTValue.object(body)
         guard status == 200, let answer, answer["error"] == nil else {
-            let code = answer?["error"]?.text.map(SignInFault.code)
+            let code = answer?["error"]?.text.map(OIDCError.code)
             let text = "the provider returned status \(status)" + (code.map { ": \($0)" } ?? "")
             // Dex reports an expired token as `invalid_request`. A wrong client secret is not a user error.
             let isOfPerson = [
@@ -43,15 +43,15 @@ package struct IssuedTokens: Sendable, Equatable {
     ///   - now: The Unix time in seconds.
     /// - Returns: The token's claims.
     /// - Throws: The reason the token is rejected.
-    package func identity(keys: KeySet, client: Route.OpenID.Client, for session: SignInSession, now: Int)
-        throws(SignInFault)
+    package func identity(keys: JWKSet, client: Route.OIDC.Client, for session: OIDCSession, now: Int)
+        throws(OIDCError)
         -> Claims
     {
         guard let id else { throw .refused("the provider has sent no ID token") }
         let claims: Claims
-        do throws(TokenFault) {
-            let rules = TokenRules(issuers: [client.issuer], audiences: [client.id], leeway: 60)
-            claims = try SignedToken(Array(id.utf8), keys: keys, rules: rules, now: now).claims
+        do throws(JWTError) {
+            let rules = JWTValidationRules(issuers: [client.issuer], audiences: [client.id], leeway: 60)
+            claims = try VerifiedJWT(Array(id.utf8), keys: keys, rules: rules, now: now).claims
         } catch {
             // A provider may sign with a new key before all its servers publish it.
             throw error == .unknownKey ? .unavailable(error.text) : .refused(error.text)
@@ -60,7 +60,7 @@ package struct IssuedTokens: Sendable, Equatable {
         else {
             throw .refused("the ID token lacks a sub, exp or iat claim")
         }
-        guard issued <= Double(now + 60) else { throw .refused(TokenFault.notYetValid.text) }
+        guard issued <= Double(now + 60) else { throw .refused(JWTError.notYetValid.text) }
         guard claims["azp"].map({ $0.text == client.id }) ?? (claims["aud"]?.texts.count == 1) else {
             throw .refused("the token was issued to another client")
         }
@@ -76,7 +76,7 @@ package struct IssuedTokens: Sendable, Equatable {
 /// A logged-in user's session.
 ///
 /// Times are Unix milliseconds.
-package struct SignInSession: Packable, Sendable {
+package struct OIDCSession: Packable, Sendable {
     /// The maximum cookie value size.
     ///
     /// Browsers allow 4,096 bytes including the name.
@@ -102,7 +102,7 @@ package struct SignInSession: Packable, Sendable {
     package init() {}
 
     /// A session without tokens yet.
-    package init(_ attempt: SignInAttempt, end: UInt64) { (id, self.end) = (attempt.id, end) }
+    package init(_ attempt: OIDCLoginAttempt, end: UInt64) { (id, self.end) = (attempt.id, end) }
 
     /// The `nonce` of the login that created the session.
     package var nonce: String { Base64.text(of: SHA256.hash(Array("\(id.high) \(id.low)".utf8)), as: .url) }
@@ -110,7 +110,7 @@ package struct SignInSession: Packable, Sendable {
     /// Updates the session with new tokens.
     ///
     /// Nil `claims` keeps the existing ones.
-    package mutating func take(_ tokens: IssuedTokens, claims new: Claims?, now: UInt64) throws(SignInFault) {
+    package mutating func take(_ tokens: OIDCTokenResponse, claims new: Claims?, now: UInt64) throws(OIDCError) {
         let expiry = new?["exp"]?.number.map { $0 - Double(now / 1_000) }
         if var new {
             if let former = Claims(json: claims), former["sub"] != new["sub"] {

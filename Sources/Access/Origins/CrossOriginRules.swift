@@ -1,5 +1,5 @@
 /// A CORS policy (Fetch standard) and the response headers that express it.
-package struct CrossOriginRules: Sendable, Equatable {
+package struct CORSRules: Sendable, Equatable {
     /// A response header.
     package typealias Line = (name: String, value: String)
 

@@ -4,7 +4,7 @@ import Cryptography
 ///
 /// crypt(3) cannot compute it, because its MD5 scheme has a different prefix and the prefix is part of the hashed
 /// input.
-enum ApacheHash {
+enum ApacheMD5Hash {
     static let mark = "$apr1$"
     static let alphabet = Array("./0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz".utf8)
 

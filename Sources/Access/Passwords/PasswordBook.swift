@@ -1,9 +1,9 @@
 import Base
 
 /// User names and password hashes, as in an `htpasswd` file.
-package struct PasswordBook: Sendable, Equatable {
+package struct PasswordTable: Sendable, Equatable {
     /// An error in a password file.
-    package struct Fault: Error, Equatable {
+    package struct ParseError: Error, Equatable {
         /// The 1-based line number.
         package let line: Int
         /// The problem and its remedy.
@@ -13,7 +13,7 @@ package struct PasswordBook: Sendable, Equatable {
     }
 
     /// The result of checking credentials.
-    package enum Verdict: Sendable, Equatable {
+    package enum CheckResult: Sendable, Equatable {
         /// The password is correct.
         case right
         case wrongPassword
@@ -29,7 +29,7 @@ package struct PasswordBook: Sendable, Equatable {
     /// Parses one `NAME:HASH` per line.
     ///
     /// A second `:` ends the hash, and `#` starts a comment.
-    package init(file bytes: [UInt8]) throws(Fault) {
+    package init(file bytes: [UInt8]) throws(ParseError) {
         var lines = bytes.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false)[...]
         // Editors on Windows write a byte order mark.
         if let first = lines.first, first.starts(with: [0xEF, 0xBB, 0xBF]) { lines[0] = first.dropFirst(3) }
@@ -40,11 +40,11 @@ package struct PasswordBook: Sendable, Equatable {
             }
             let parts = line.split(separator: UInt8(ascii: ":"), omittingEmptySubsequences: false)
             guard parts.count > 1, !parts[0].isEmpty else {
-                throw Fault(line: number + 1, text: "must be NAME:HASH, as htpasswd and apus passwd write it")
+                throw ParseError(line: number + 1, text: "must be NAME:HASH, as htpasswd and apus passwd write it")
             }
             let name = String(decoding: parts[0], as: UTF8.self)
             guard let hash = PasswordHash(String(decoding: parts[1], as: UTF8.self)) else {
-                throw Fault(
+                throw ParseError(
                     line: number + 1,
                     text: "invalid password hash for user \(name.prefix(64).debugDescription); "
                         + "regenerate it with apus passwd or htpasswd -B"
@@ -65,7 +65,7 @@ package struct PasswordBook: Sendable, Equatable {
     /// Merges two tables.
     ///
     /// For duplicate users, this table wins.
-    package func joined(with others: PasswordBook) -> PasswordBook {
+    package func joined(with others: PasswordTable) -> PasswordTable {
         var all = self
         for (name, hash) in others.hashes { all.add(name, hash) }
         return all
@@ -79,7 +79,7 @@ package struct PasswordBook: Sendable, Equatable {
     /// Checks a password.
     ///
     /// This can be slow, depending on the hash algorithm.
-    package func check(_ credentials: Credentials) -> Verdict {
+    package func check(_ credentials: BasicCredentials) -> CheckResult {
         guard let hash = hashes[credentials.user] else {
             _ = substitute?.matches(credentials.password)
             return .unknownUser
@@ -91,7 +91,7 @@ package struct PasswordBook: Sendable, Equatable {
 /// HTTP Basic credentials (RFC 7617).
 ///
 /// Never logged.
-package struct Credentials: Sendable, Equatable {
+package struct BasicCredentials: Sendable, Equatable {
     package let user: String
     package let password: [UInt8]
 

@@ -37,7 +37,7 @@ package struct PasswordHash: Sendable, Hashable {
                 salt: Array(bytes.dropFirst(SHA1.byteCount))
             )
         }
-        if text.hasPrefix(ApacheHash.mark) { return ApacheHash.isWhole(text) ? .apache : nil }
+        if text.hasPrefix(ApacheMD5Hash.mark) { return ApacheMD5Hash.isWhole(text) ? .apache : nil }
         return isWhole(text) ? .system : nil
     }
 
@@ -53,7 +53,7 @@ package struct PasswordHash: Sendable, Hashable {
         }
         if text.hasPrefix("$6$") { return digits == 86 }
         if text.hasPrefix("$y$") || text.hasPrefix("$gy$") || text.hasPrefix("$7$") { return digits >= 43 }
-        return text.utf8.count == 13 && text.utf8.allSatisfy { ApacheHash.alphabet.contains($0) }
+        return text.utf8.count == 13 && text.utf8.allSatisfy { ApacheMD5Hash.alphabet.contains($0) }
     }
 
     /// Whether a password has this hash; depending on the kind of hash this may take a second.
@@ -62,7 +62,7 @@ package struct PasswordHash: Sendable, Hashable {
         guard !password.contains(0) else { return false }
         switch kind {
         case .system: return areEqual(Self.systemHash(password, setting: text), Array(text.utf8))
-        case .apache: return areEqual(ApacheHash.make(password, as: text), Array(text.utf8))
+        case .apache: return areEqual(ApacheMD5Hash.make(password, as: text), Array(text.utf8))
         case .directory(let digest, let salt): return areEqual(SHA1.hash(password + salt), digest)
         case .plain:
             return areEqual(SHA256.hash(password), SHA256.hash(Array(text.utf8.dropFirst("{PLAIN}".utf8.count))))

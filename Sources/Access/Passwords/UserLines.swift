@@ -1,5 +1,5 @@
 /// Edits one user in an `htpasswd` file, preserving everything else.
-package enum UserLines {
+package enum PasswordFileEditor {
     /// Sets or removes a user's password.
     ///
     /// - Parameters:

@@ -8,22 +8,22 @@ package struct Claims: Sendable, Equatable {
     /// Servers allow 8 KiB per line, and some only that much for the whole head.
     static let fieldSizeMax = 4_096
 
-    var values: [String: TokenValue]
+    var values: [String: JWTValue]
 
-    init(_ values: [String: TokenValue]) { self.values = values }
+    init(_ values: [String: JWTValue]) { self.values = values }
 
     /// Returns nil unless `json` is a JSON object.
     package init?(json: [UInt8]) {
-        guard let values = TokenValue.object(json) else { return nil }
+        guard let values = JWTValue.object(json) else { return nil }
         self.values = values
     }
 
     package var json: [UInt8] { Array((try? JSONEncoder().encode(values)) ?? Data()) }
 
     /// Looks up a claim by name or by dotted path, such as `realm_access.roles`.
-    package subscript(path: String) -> TokenValue? {
+    package subscript(path: String) -> JWTValue? {
         if let value = values[path] { return value }
-        var value = TokenValue.object(values)
+        var value = JWTValue.object(values)
         for name in path.split(separator: ".") {
             guard case .object(let object) = value, let next = object[String(name)] else { return nil }
             value = next
@@ -56,7 +56,7 @@ package struct Claims: Sendable, Equatable {
     }
 
     /// Whether the claims satisfy the route's `allow` rules.
-    package func meet(_ signIn: Route.OpenID) -> Bool {
+    package func meet(_ signIn: Route.OIDC) -> Bool {
         func has(_ claim: String, oneOf wanted: [String]) -> Bool {
             let own =
                 if case .list(let list)? = self[claim] { list.compactMap(\.fieldText) } else {
@@ -80,7 +80,7 @@ package struct Claims: Sendable, Equatable {
     /// The claim headers for the backend.
     ///
     /// Oversized lists are truncated, keeping values named in the rules first.
-    package func fields(for signIn: Route.OpenID) -> [(name: String, value: [UInt8])] {
+    package func fields(for signIn: Route.OIDC) -> [(name: String, value: [UInt8])] {
         let named = Set(signIn.allowed.flatMap { $0.groups + $0.claims.values.joined() })
         // An unverified email address could belong to anyone.
         let isUnverified = [.truth(false), .text("false")].contains(self["email_verified"])

@@ -3,9 +3,9 @@ import Cryptography
 import HTTPWire
 
 /// The public keys for verifying JWTs (RFC 7517).
-package struct KeySet: Sendable, Equatable {
+package struct JWKSet: Sendable, Equatable {
     /// An error in a JWKS document.
-    package struct Fault: Error, Equatable {
+    package struct ParseError: Error, Equatable {
         /// The problem and its remedy.
         package let text: String
     }
@@ -22,19 +22,19 @@ package struct KeySet: Sendable, Equatable {
     let keys: [Key]
 
     /// Reads a set, or a single key; keys of unsupported types are left out.
-    package init(document: [UInt8]) throws(Fault) {
-        guard let object = TokenValue.object(document) else {
-            throw Fault(text: "is not a JSON object; provide a JWK Set, such as {\"keys\": [...]}")
+    package init(document: [UInt8]) throws(ParseError) {
+        guard let object = JWTValue.object(document) else {
+            throw ParseError(text: "is not a JSON object; provide a JWK Set, such as {\"keys\": [...]}")
         }
-        let listed: [TokenValue]
+        let listed: [JWTValue]
         switch object["keys"] {
         case .list(let values)?: listed = values
         case nil where object["kty"] != nil: listed = [.object(object)]
-        default: throw Fault(text: "has no keys; provide a JWK Set, such as {\"keys\": [...]}")
+        default: throw ParseError(text: "has no keys; provide a JWK Set, such as {\"keys\": [...]}")
         }
         keys = listed.compactMap(Self.key)
         guard !keys.isEmpty else {
-            throw Fault(
+            throw ParseError(
                 text:
                     "has no public key of a supported type: RSA of 2048 bits or more, EC on P-256, P-384 or "
                     + "P-521, or Ed25519"
@@ -42,7 +42,7 @@ package struct KeySet: Sendable, Equatable {
         }
     }
 
-    private static func key(_ value: TokenValue) -> Key? {
+    private static func key(_ value: JWTValue) -> Key? {
         guard case .object(let object) = value, ["sig", nil].contains(object["use"]?.text),
             let key = key(object), key.isSound
         else { return nil }
@@ -53,7 +53,7 @@ package struct KeySet: Sendable, Equatable {
         return Key(key: key, name: object["kid"]?.text, algorithm: known)
     }
 
-    private static func key(_ object: [String: TokenValue]) -> VerifyingKey? {
+    private static func key(_ object: [String: JWTValue]) -> VerifyingKey? {
         func bytes(_ name: String) -> [UInt8]? {
             object[name]?.text.flatMap { Base64.decode(Array($0.utf8), as: .url) }
         }

@@ -5,7 +5,7 @@ import HTTPWire
 /// The reason a JWT was rejected.
 ///
 /// It includes none of the token's contents.
-package enum TokenFault: Error, Sendable, Equatable, CaseIterable {
+package enum JWTError: Error, Sendable, Equatable, CaseIterable {
     /// The token is not a valid JWT.
     case malformed
     /// The token is unsigned or uses an unsupported algorithm.
@@ -34,7 +34,7 @@ package enum TokenFault: Error, Sendable, Equatable, CaseIterable {
 }
 
 /// The claims that a token must have.
-package struct TokenRules: Sendable, Equatable {
+package struct JWTValidationRules: Sendable, Equatable {
     /// Accepted issuers (`iss`); empty for all.
     package var issuers: [String]
     /// Accepted audiences (`aud`), of which a token must name one; empty for all.
@@ -50,7 +50,7 @@ package struct TokenRules: Sendable, Equatable {
 }
 
 /// A JSON Web Token with a valid signature and valid claims (RFC 7519).
-package struct SignedToken: Sendable, Equatable {
+package struct VerifiedJWT: Sendable, Equatable {
     /// The limit on JSON values in the JWT header, which is decoded before the signature is verified.
     private static let headerValueLimit = 128
 
@@ -66,10 +66,10 @@ package struct SignedToken: Sendable, Equatable {
     ///   - rules: The required claims.
     ///   - now: The Unix time in seconds.
     /// - Throws: The reason the token is rejected.
-    package init(_ text: [UInt8], keys: KeySet, rules: TokenRules, now: Int) throws(TokenFault) {
+    package init(_ text: [UInt8], keys: JWKSet, rules: JWTValidationRules, now: Int) throws(JWTError) {
         let parts = text.split(separator: UInt8(ascii: "."), omittingEmptySubsequences: false)
         guard parts.count == 3, let headerJSON = Base64.decode(Array(parts[0]), as: .url),
-            JSONLimits.allow(headerJSON, valueLimit: Self.headerValueLimit), let head = TokenValue.object(headerJSON),
+            JSONLimits.allow(headerJSON, valueLimit: Self.headerValueLimit), let head = JWTValue.object(headerJSON),
             let payload = Base64.decode(Array(parts[1]), as: .url),
             let signature = Base64.decode(Array(parts[2]), as: .url),
             // Extensions that a recipient must understand (RFC 7515 section 4.1.11); none is supported.
@@ -85,14 +85,14 @@ package struct SignedToken: Sendable, Equatable {
                 && candidate.key.isValid(signature, of: signed, by: algorithm)
         }
         guard isSigned else { throw .signature }
-        guard let claims = TokenValue.object(payload) else { throw .malformed }
+        guard let claims = JWTValue.object(payload) else { throw .malformed }
         self.claims = Claims(claims)
         expiry = claims["exp"]?.number
         try check(rules, now: Double(now))
     }
 
     /// Validates the token's lifetime, issuer and audience.
-    package func check(_ rules: TokenRules, now: Double) throws(TokenFault) {
+    package func check(_ rules: JWTValidationRules, now: Double) throws(JWTError) {
         let leeway = Double(rules.leeway)
         // A non-numeric expiry counts as expired.
         if let value = claims["exp"], value.number.map({ $0 + leeway <= now }) ?? true { throw .expired }
@@ -104,7 +104,7 @@ package struct SignedToken: Sendable, Equatable {
         }
     }
 
-    package func claim(_ path: String) -> TokenValue? { claims[path] }
+    package func claim(_ path: String) -> JWTValue? { claims[path] }
 
     /// The token in a value of `Authorization`; nil for another scheme.
     package static func bearer(authorization value: some Collection<UInt8>) -> [UInt8]? {

@@ -2,13 +2,13 @@ import Base
 import FoundationEssentials
 
 /// A JSON value in a JWT or JWK Set.
-package enum TokenValue: Sendable, Equatable, Codable {
+package enum JWTValue: Sendable, Equatable, Codable {
     case none
     case truth(Bool)
     case number(Double)
     case text(String)
-    case list([TokenValue])
-    case object([String: TokenValue])
+    case list([JWTValue])
+    case object([String: JWTValue])
 
     package init(from decoder: any Decoder) throws {
         let value = try decoder.singleValueContainer()
@@ -20,10 +20,10 @@ package enum TokenValue: Sendable, Equatable, Codable {
             self = .truth(truth)
         } else if let number = try? value.decode(Double.self) {
             self = .number(number)
-        } else if let list = try? value.decode([TokenValue].self) {
+        } else if let list = try? value.decode([JWTValue].self) {
             self = .list(list)
         } else {
-            self = .object(try value.decode([String: TokenValue].self))
+            self = .object(try value.decode([String: JWTValue].self))
         }
     }
 
@@ -40,9 +40,9 @@ package enum TokenValue: Sendable, Equatable, Codable {
     }
 
     /// Decodes a JSON object; nil for anything else, and for an object that exceeds ``JSONLimits``.
-    static func object(_ bytes: [UInt8]) -> [String: TokenValue]? {
+    static func object(_ bytes: [UInt8]) -> [String: JWTValue]? {
         guard JSONLimits.allow(bytes) else { return nil }
-        return try? JSONDecoder().decode([String: TokenValue].self, from: Data(bytes))
+        return try? JSONDecoder().decode([String: JWTValue].self, from: Data(bytes))
     }
 
     /// The value if it is a string.

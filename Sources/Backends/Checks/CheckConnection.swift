@@ -14,7 +14,7 @@ enum CheckConnection {
         }
     }
 
-    func sendHeader(_ version: ProxyHeader.Version) {
+    func sendHeader(_ version: ProxyProtocolHeader.Version) {
         switch self {
         case .socket(let connection): connection.send(ProxyHeaderSender.own(version, on: connection))
         case .channel(let channel): channel.writeAndFlush(ProxyHeaderSender.own(version, on: channel), promise: nil)

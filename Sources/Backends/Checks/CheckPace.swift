@@ -8,7 +8,7 @@ import NIOCore
 /// several event loop iterations, so that responses, admin requests and readiness probes are handled in between.
 ///
 /// Confined to the control event loop.
-final class CheckPace: TimedObject, @unchecked Sendable {
+final class HealthCheckScheduler: TimedObject, @unchecked Sendable {
     /// Nanoseconds per event loop iteration that may be spent starting checks.
     private static let share: UInt64 = 6_000_000
     /// A deadline missed by more than this many nanoseconds counts as a process stall.
@@ -21,7 +21,7 @@ final class CheckPace: TimedObject, @unchecked Sendable {
     private static let shortestDelay = Duration.seconds(1)
 
     let timers: TimerWheel
-    let sockets: CheckSockets
+    let sockets: HealthCheckSockets
     /// The number of process stalls detected.
     ///
     /// A check that times out during a stall says nothing about its backend.
@@ -31,7 +31,7 @@ final class CheckPace: TimedObject, @unchecked Sendable {
     private var turnBegan: UInt64?
     private let eventLoop: any EventLoop
     /// Retains the scheduler while checks are queued, because the timer wheel does not.
-    private var running: CheckPace?
+    private var running: HealthCheckScheduler?
 
     /// Checks that are due and have not begun.
     var waitingCount: Int { self.waiting.count }
@@ -39,7 +39,7 @@ final class CheckPace: TimedObject, @unchecked Sendable {
     init(eventLoop: any EventLoop) {
         self.eventLoop = eventLoop
         self.timers = TimerWheel(eventLoop: eventLoop)
-        self.sockets = CheckSockets(eventLoop: eventLoop)
+        self.sockets = HealthCheckSockets(eventLoop: eventLoop)
     }
 
     /// Returns the time to add to `delay` to align a check with the next batch.

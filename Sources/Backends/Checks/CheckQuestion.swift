@@ -5,22 +5,22 @@ import Health
 import NIOCore
 
 /// The request that a health check sends and the response it expects.
-struct CheckQuestion {
-    enum Answer {
+struct HealthCheckProbe {
+    enum ExpectedResponse {
         /// None: an established connection is enough.
         case none
         /// The received data must contain these bytes.
         case text([UInt8])
         /// A datagram with these bytes in it.
         case datagram([UInt8])
-        case response(CheckedResponse)
+        case response(HealthCheckResponseReader)
     }
 
     /// The kind of the check, which decides how ``HealthCheckStateMachine`` judges its result.
     let kind: HealthCheckStateMachine.Kind
     /// The bytes to send; nil when the backend is to send first, or nothing is exchanged.
     let request: ByteBuffer?
-    let answer: Answer
+    let answer: ExpectedResponse
     let isCall: Bool
 
     /// Builds the probe for a backend.
@@ -44,13 +44,13 @@ struct CheckQuestion {
             self.answer = .datagram(expected)
         case .grpc(let service):
             self.kind = .http(expectedStatuses: [200...200])
-            self.request = GRPCHealthAnswer.request(service: service)
-            self.answer = .response(CheckedResponse())
+            self.request = GRPCHealthCodec.request(service: service)
+            self.answer = .response(HealthCheckResponseReader())
         case .http(let request):
             self.kind = .http(expectedStatuses: request.expectedStatuses)
             self.request = request.bytes(to: endpoint.at(port: check.port))
             self.answer = .response(
-                CheckedResponse(
+                HealthCheckResponseReader(
                     isToHead: request.method == "HEAD",
                     body: body.map { ($0, statuses: request.expectedStatuses) }
                 )

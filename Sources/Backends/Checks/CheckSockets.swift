@@ -8,7 +8,7 @@ import NIOCore
 /// watch foreign sockets, so it polls them every few milliseconds while any are open.
 ///
 /// Confined to the control event loop.
-final class CheckSockets: @unchecked Sendable {
+final class HealthCheckSockets: @unchecked Sendable {
     /// The polling intervals with and without recent events.
     private static let pauses = (busy: TimeAmount.milliseconds(1), idle: TimeAmount.milliseconds(4))
 
@@ -37,7 +37,7 @@ final class CheckSockets: @unchecked Sendable {
         guard let loop = self.loop ?? (try? SocketLoop.guest()) else { return nil }
         self.loop = loop
         let connection = SocketConnection(to: address, on: loop)
-        connection.user = CheckedConnection(connection, handler, opened: opened) { self.count -= 1 }
+        connection.user = CheckConnectionDelegate(connection, handler, opened: opened) { self.count -= 1 }
         connection.read()
         self.count += 1
         if !self.isPlanned { self.plan(after: Self.pauses.busy) }
@@ -64,7 +64,7 @@ final class CheckSockets: @unchecked Sendable {
 }
 
 /// Forwards connection events to the health check's handler.
-private final class CheckedConnection: ConnectionUser {
+private final class CheckConnectionDelegate: ConnectionDelegate {
     private let connection: Connection
     private let handler: HealthCheckHandler
     private var opened: ((Result<Connection, any Error>) -> Void)?

@@ -4,7 +4,7 @@ import NIOCore
 /// Reads as much of an HTTP response as a health check needs.
 ///
 /// That is the head, plus the body if the check expects specific content.
-struct CheckedResponse {
+struct HealthCheckResponseReader {
     enum Outcome: Equatable {
         case incomplete
         /// The status code decides the result of the check.
@@ -17,7 +17,7 @@ struct CheckedResponse {
 
     /// The required body content and the statuses it applies to; nil accepts any body.
     private let expected: (body: ExpectedBody, statuses: [ClosedRange<Int>])?
-    private var reader: FetchedAnswer
+    private var reader: BufferedResponseReader
 
     /// Creates a reader.
     ///
@@ -26,7 +26,7 @@ struct CheckedResponse {
     ///   - body: The required body content and the statuses it applies to. Nil accepts any body.
     init(isToHead: Bool = false, body: (ExpectedBody, statuses: [ClosedRange<Int>])? = nil) {
         self.expected = body.map { ($0.0, $0.statuses) }
-        self.reader = FetchedAnswer(isToHead: isToHead, contentMax: ExpectedBody.sizeMax - 1, keepsFields: false)
+        self.reader = BufferedResponseReader(isToHead: isToHead, contentMax: ExpectedBody.sizeMax - 1, keepsFields: false)
     }
 
     mutating func read(_ arrived: ByteBuffer) -> Outcome {

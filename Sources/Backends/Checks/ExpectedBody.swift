@@ -37,7 +37,7 @@ struct ExpectedBody: Sendable {
     func isIn(_ body: UnsafeRawBufferPointer) -> Bool {
         switch self.content {
         case .bytes(let bytes): body.contains(bytes)
-        case .expression(let expression): expression.matches(body, within: ScanBudget()) ?? false
+        case .expression(let expression): expression.matches(body, within: MatchBudget()) ?? false
         }
     }
 }

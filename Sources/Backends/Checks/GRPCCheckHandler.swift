@@ -10,7 +10,7 @@ final class GRPCCheckHandler: ChannelDuplexHandler, @unchecked Sendable {
     typealias OutboundOut = ByteBuffer
 
     private let authority: String
-    private var answer = GRPCHealthAnswer()
+    private var answer = GRPCHealthCodec()
     private var isJudged = false
 
     init(authority: String) { self.authority = authority }
@@ -32,7 +32,7 @@ final class GRPCCheckHandler: ChannelDuplexHandler, @unchecked Sendable {
         case .serving:
             let response = ByteBuffer(string: "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n")
             context.fireChannelRead(self.wrapInboundOut(response))
-        case .failed(let text): context.fireErrorCaught(CheckFault(text: text))
+        case .failed(let text): context.fireErrorCaught(HealthCheckError(text: text))
         }
     }
 }

@@ -2,7 +2,7 @@ import HTTPWire
 import NIOCore
 
 /// Encodes and decodes `grpc.health.v1.Health/Check`, which is too small to need a protobuf library.
-struct GRPCHealthAnswer {
+struct GRPCHealthCodec {
     /// The maximum message size in bytes.
     ///
     /// A message with a status needs two.

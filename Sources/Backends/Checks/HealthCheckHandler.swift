@@ -3,7 +3,7 @@ import NIOCore
 import NIOTLS
 
 /// Describes why a backend's response failed a health check.
-struct CheckFault: Error { let text: String }
+struct HealthCheckError: Error { let text: String }
 
 /// Reads the response to one health check from a connection.
 ///
@@ -18,7 +18,7 @@ final class HealthCheckHandler: ChannelInboundHandler, @unchecked Sendable {
     /// The failure reason if a stream or datagram lacks the expected bytes.
     static let otherText = "unexpected response"
 
-    private var answer: CheckQuestion.Answer
+    private var answer: HealthCheckProbe.ExpectedResponse
     /// The bytes received so far by a text check.
     private var bytes = ByteBuffer()
     private var ended: ((Int?, String?) -> Void)?
@@ -32,7 +32,7 @@ final class HealthCheckHandler: ChannelInboundHandler, @unchecked Sendable {
     ///   - expectedResponse: The response that a healthy backend sends.
     ///   - ended: Called once with the status or, on failure, with nil and the reason if it is known.
     init(
-        expecting answer: CheckQuestion.Answer = .response(CheckedResponse()),
+        expecting answer: HealthCheckProbe.ExpectedResponse = .response(HealthCheckResponseReader()),
         ended: @escaping (Int?, String?) -> Void
     ) {
         self.answer = answer
@@ -55,7 +55,7 @@ final class HealthCheckHandler: ChannelInboundHandler, @unchecked Sendable {
         }
     }
 
-    private func use(_ outcome: CheckedResponse.Outcome) {
+    private func use(_ outcome: HealthCheckResponseReader.Outcome) {
         switch outcome {
         case .incomplete: break
         case .status(let status): self.end(status)
@@ -84,7 +84,7 @@ final class HealthCheckHandler: ChannelInboundHandler, @unchecked Sendable {
     }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
-        self.fault = self.fault ?? BackendTLSError(error)?.text ?? (error as? CheckFault)?.text
+        self.fault = self.fault ?? BackendTLSError(error)?.text ?? (error as? HealthCheckError)?.text
         context.close(promise: nil)
     }
 

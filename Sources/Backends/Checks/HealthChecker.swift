@@ -18,13 +18,13 @@ import Routing
 /// Confined to the control event loop.
 final class HealthChecker: TimedObject, @unchecked Sendable {
     private let eventLoop: any EventLoop
-    private let pace: CheckPace
-    private let backend: BackendShared
+    private let pace: HealthCheckScheduler
+    private let backend: SharedBackend
     /// The port for checks, when it is not the backend's own.
     private let port: Int?
-    private let question: CheckQuestion
+    private let question: HealthCheckProbe
     /// The version of the PROXY header that a connection begins with; nil for none.
-    private let sendProxy: ProxyHeader.Version?
+    private let sendProxy: ProxyProtocolHeader.Version?
     private let tls: BackendTLS?
     private let isHTTP2: Bool
     private let report: (HealthCheckStateMachine.Conclusion) -> Void
@@ -60,11 +60,11 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
     /// `report` is called on the event loop with the outcome of each check.
     init(
         eventLoop: any EventLoop,
-        pace: CheckPace,
-        backend: BackendShared,
+        pace: HealthCheckScheduler,
+        backend: SharedBackend,
         check: HealthCheck,
         expecting body: ExpectedBody? = nil,
-        sendProxy: ProxyHeader.Version? = nil,
+        sendProxy: ProxyProtocolHeader.Version? = nil,
         tls: BackendTLS? = nil,
         isHTTP2: Bool = false,
         history: CheckHistory.State = .unchecked,
@@ -78,7 +78,7 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
         self.port = check.port
         self.report = report
         self.timeout = check.timeout
-        let question = CheckQuestion(check, to: backend.endpoint, expecting: body)
+        let question = HealthCheckProbe(check, to: backend.endpoint, expecting: body)
         self.question = question
         let isDatagram = if case .datagram = question.answer { true } else { false }
         // A different port belongs to a different server.
@@ -163,7 +163,7 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
 
     /// Schedules the next check, aligned with a batch.
     private func scheduleNext(after delay: Duration) {
-        self.schedule(after: delay + CheckPace.wait(after: delay, now: NIODeadline.now().uptimeNanoseconds))
+        self.schedule(after: delay + HealthCheckScheduler.wait(after: delay, now: NIODeadline.now().uptimeNanoseconds))
     }
 
     private func schedule(after delay: Duration) {
@@ -192,7 +192,7 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
         self.fault = nil
         self.lastTimeout = nil
         self.isProlonged = false
-        if let round = AddressRound(self.backend, port: self.port, timeout: timeout.nanoseconds) {
+        if let round = AddressFailover(self.backend, port: self.port, timeout: timeout.nanoseconds) {
             self.connect(round, check: check)
         } else {
             self.fault = "host name has no addresses"
@@ -201,7 +201,7 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
     }
 
     /// Sends the check to one address of the backend.
-    private func connect(_ round: AddressRound, check: UInt64) {
+    private func connect(_ round: AddressFailover, check: UInt64) {
         if case .datagram(let expected) = self.question.answer {
             self.ask(round, expecting: expected, check: check)
             return
@@ -218,7 +218,7 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
         let (tls, endpoint, version) = (self.tls, self.backend.endpoint, self.sendProxy)
         let isStream = if case .response = self.question.answer { false } else { true }
         let host =
-            isStream || tls == nil ? nil : self.question.request?.withUnsafeReadableBytes { RequestedName.inHead($0) }
+            isStream || tls == nil ? nil : self.question.request?.withUnsafeReadableBytes { BackendSNI.inHead($0) }
         let (isHTTP2, authority) = (self.isHTTP2 && !isStream, self.question.isCall ? endpoint.hostField : nil)
         if tls == nil, !isHTTP2, self.open(round, handler, check: check) { return }
         if tls != nil { handler.secured = { [weak self] in self?.connected(.channel($0), check: check) } }
@@ -237,7 +237,7 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
                     if isHTTP2 {
                         let mayBeText = tls?.configured.agreesOnProtocol == true
                         try pipeline.addHandlers(
-                            SingleStream.handlers(isSecure: tls != nil, calling: authority, mayBeText: mayBeText)
+                            HTTP2CheckHandler.handlers(isSecure: tls != nil, calling: authority, mayBeText: mayBeText)
                         )
                     }
                     try pipeline.addHandler(handler)
@@ -259,7 +259,7 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
     }
 
     /// Connects with a raw socket; returns false if a SwiftNIO channel is needed.
-    private func open(_ round: AddressRound, _ handler: HealthCheckHandler, check: UInt64) -> Bool {
+    private func open(_ round: AddressFailover, _ handler: HealthCheckHandler, check: UInt64) -> Bool {
         // Every address but the last has a separate connect timeout, which needs a channel's timer.
         guard round.isLast else { return false }
         let connection = self.pace.sockets.connect(to: round.address, handler) { result in
@@ -274,7 +274,7 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
     }
 
     /// Sends a UDP check; the socket connects immediately, and "connection refused" is reported later.
-    private func ask(_ round: AddressRound, expecting expected: [UInt8], check: UInt64) {
+    private func ask(_ round: AddressFailover, expecting expected: [UInt8], check: UInt64) {
         DatagramCheckHandler.connect(to: round.address, on: self.eventLoop, expecting: expected) { [weak self] answer in
             guard let self else { return }
             if let answer {
@@ -310,7 +310,7 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
     }
 
     /// Tries the next address after a connect failure, if there is one and time remains.
-    private func connectFailed(_ error: any Error, _ round: AddressRound, check: UInt64) {
+    private func connectFailed(_ error: any Error, _ round: AddressFailover, check: UInt64) {
         guard self.awaited == check else { return }
         switch round.failed(error) {
         case .next(let rest):
@@ -326,7 +326,7 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
         case .over(ChannelError.connectTimeout):
             self.timedOut(check: check)
         case .over(let error):
-            self.fault = self.fault ?? BackendFailure.connection(AnswerReason(connectError: error)).text
+            self.fault = self.fault ?? BackendFailure.connection(LocalResponseReason(connectError: error)).text
             self.failed(check: check)
         }
     }

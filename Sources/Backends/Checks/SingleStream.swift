@@ -7,7 +7,7 @@ import NIOTLS
 /// An HTTP/2 connection with a single stream for a health check, whose handler sends and reads HTTP/1.1.
 ///
 /// Confined to its event loop, which makes the unchecked conformance sound.
-final class SingleStream: ChannelDuplexHandler, MessageStreamUser, @unchecked Sendable {
+final class HTTP2CheckHandler: ChannelDuplexHandler, MessageStreamDelegate, @unchecked Sendable {
     typealias InboundIn = ByteBuffer
     typealias InboundOut = ByteBuffer
     typealias OutboundIn = ByteBuffer
@@ -21,7 +21,7 @@ final class SingleStream: ChannelDuplexHandler, MessageStreamUser, @unchecked Se
     ///   - allowsHTTP1: Whether the backend may negotiate HTTP/1.1; ignored for gRPC.
     /// - Returns: The handlers in pipeline order.
     static func handlers(isSecure: Bool, calling authority: String?, mayBeText: Bool) -> [any ChannelHandler] {
-        let stream = SingleStream(isSecure: isSecure, mayBeText: mayBeText && authority == nil)
+        let stream = HTTP2CheckHandler(isSecure: isSecure, mayBeText: mayBeText && authority == nil)
         return authority.map { [stream, GRPCCheckHandler(authority: $0)] } ?? [stream]
     }
 
@@ -37,7 +37,7 @@ final class SingleStream: ChannelDuplexHandler, MessageStreamUser, @unchecked Se
 
     private init(isSecure: Bool, mayBeText: Bool) {
         self.mayBeText = mayBeText
-        let workspace = SectionWorkspace(randomWord: { .random(in: .min ... .max) })
+        let workspace = HeaderBufferPool(randomWord: { .random(in: .min ... .max) })
         self.session = HTTP2Session(.init(asking: .ofAnswers), isSecure: isSecure, workspace: workspace)
         self.stream = self.session.makeStream()
         self.stream.user = self
@@ -46,7 +46,7 @@ final class SingleStream: ChannelDuplexHandler, MessageStreamUser, @unchecked Se
     private func flushSession() {
         repeat {
             var bytes = ByteBuffer()
-            bytes.writeWithUnsafeMutableBytes(minimumWritableBytes: PieceQueue.sizeMax) {
+            bytes.writeWithUnsafeMutableBytes(minimumWritableBytes: TLSWriteQueue.sizeMax) {
                 self.session.produce(into: $0)
             }
             if bytes.readableBytes > 0 { self.context?.writeAndFlush(self.wrapOutboundOut(bytes), promise: nil) }
@@ -67,7 +67,7 @@ final class SingleStream: ChannelDuplexHandler, MessageStreamUser, @unchecked Se
         }
     }
 
-    func streamChanged(_ news: StreamNews) {
+    func streamChanged(_ news: StreamEvents) {
         if self.answer.readableBytes > 0 {
             let answer = self.answer
             self.answer = ByteBuffer()
@@ -75,7 +75,7 @@ final class SingleStream: ChannelDuplexHandler, MessageStreamUser, @unchecked Se
         }
         self.stream.textWasUsed()
         if let fault = self.stream.fault {
-            self.context?.fireErrorCaught(CheckFault(text: "malformed HTTP/2 response: \(fault.rule.rule)"))
+            self.context?.fireErrorCaught(HealthCheckError(text: "malformed HTTP/2 response: \(fault.rule.rule)"))
         } else if news.contains(.closed) {
             self.context?.close(promise: nil)
         }
@@ -133,7 +133,7 @@ final class SingleStream: ChannelDuplexHandler, MessageStreamUser, @unchecked Se
             self.isText = true
             context.fireUserInboundEventTriggered(event)
         } else if case .handshakeCompleted(let agreed)? = event as? TLSUserEvent, agreed != "h2" {
-            context.fireErrorCaught(CheckFault(text: "TLS: backend did not negotiate h2"))
+            context.fireErrorCaught(HealthCheckError(text: "TLS: backend did not negotiate h2"))
         } else {
             context.fireUserInboundEventTriggered(event)
         }

@@ -1,7 +1,7 @@
 import Gossip
 import Routing
 
-extension ClientCounts.Report {
+extension ClientConnectionCounts.Report {
     /// Converts a count received from another member.
     init(_ count: LoadReport.ClientCount) {
         self.init(key: count.key.rawValue, count: count.count, asks: count.asks)
@@ -10,7 +10,7 @@ extension ClientCounts.Report {
 
 extension LoadReport.ClientCount {
     /// Converts a local count for sending to other members.
-    init(_ report: ClientCounts.Report) {
-        self.init(key: CountedKey(rawValue: report.key), count: report.count, asks: report.asks)
+    init(_ report: ClientConnectionCounts.Report) {
+        self.init(key: ClientCountKey(rawValue: report.key), count: report.count, asks: report.asks)
     }
 }

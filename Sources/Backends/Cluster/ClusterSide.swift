@@ -10,7 +10,7 @@ package import Routing
 /// Connects the data plane to the cluster: routes members' reports to the pools and collects this node's reports.
 ///
 /// Confined to the control event loop, on which the cluster runs too.
-package final class ClusterSide: @unchecked Sendable {
+package final class ClusterBridge: @unchecked Sendable {
     /// The interval between updates of the backends' traffic shares.
     ///
     /// In simulations it is as good as 5 ms at a quarter of the cost.
@@ -32,19 +32,19 @@ package final class ClusterSide: @unchecked Sendable {
 
     private let siblingTable: NIOLockedValueBox<SiblingTable>
     /// The state shared by the acceptors of shared listening sockets.
-    package let accepting: SharedAccepting
-    private let buckets: BucketTable
-    private let clients: ClientCounts
+    package let accepting: SharedAcceptState
+    private let buckets: TokenBucketTable
+    private let clients: ClientConnectionCounts
     private let logger: Logger
     private var supervisors: [PoolSupervisor] = []
     private var owners: [BackendKey: Int] = [:]
     private var pools: [PoolKey: Int] = [:]
     /// In the order of ``supervisors``.
-    private var reported = ReportedPools()
+    private var reported = PoolLoadTable()
     private var checked: [PoolSupervisor] = []
     private var living: [ClusterView.Member] = []
     /// Operator overrides of backends, by pool name.
-    private var decisions: [String: [Decision]] = [:]
+    private var decisions: [String: [BackendOverride]] = [:]
     /// Members whose own health checks or network appear to be broken.
     private var faulty: Set<String> = []
     /// When each member's current reporting cycle began.
@@ -54,15 +54,15 @@ package final class ClusterSide: @unchecked Sendable {
 
     package init(
         gossipInterval: Duration,
-        buckets: BucketTable,
-        clients: ClientCounts = ClientCounts(),
+        buckets: TokenBucketTable,
+        clients: ClientConnectionCounts = ClientConnectionCounts(),
         logger: Logger
     ) {
         self.buckets = buckets
         self.clients = clients
         self.logger = logger
         let table = SiblingTable(interval: gossipInterval)
-        self.accepting = SharedAccepting(wordLasts: table.wordLasts)
+        self.accepting = SharedAcceptState(wordLasts: table.wordLasts)
         self.siblingTable = NIOLockedValueBox(table)
     }
 
@@ -151,7 +151,7 @@ package final class ClusterSide: @unchecked Sendable {
         self.apply(view.decisions)
     }
 
-    package func apply(_ decisions: [Decision]) {
+    package func apply(_ decisions: [BackendOverride]) {
         let before = self.decisions
         self.decisions = Dictionary(grouping: decisions, by: \.subject.pool)
         for supervisor in self.supervisors {
@@ -167,7 +167,7 @@ package final class ClusterSide: @unchecked Sendable {
     /// Returns the overrides for each backend of a pool, or nil if there are none.
     ///
     /// An override that names a backend takes precedence over one that names its configuration entry.
-    private func decisions(about roster: PoolRoster, of pool: String) -> [BackendOverrides]? {
+    private func decisions(about roster: PoolBackendList, of pool: String) -> [BackendOverrides]? {
         var decided: [String: BackendOverrides] = [:]
         for decision in self.decisions[pool] ?? [] {
             switch decision.subject.property {
@@ -188,7 +188,7 @@ package final class ClusterSide: @unchecked Sendable {
     package func receive(_ report: LoadReport, from member: MemberIdentity, at time: Duration) {
         self.changeSiblings { table, _ in table.hear(report.accepted, from: member, at: time) }
         for use in report.bucketUses { self.charge(use) }
-        self.clients.receive(report.clientCounts.map { ClientCounts.Report($0) }, from: member.name)
+        self.clients.receive(report.clientCounts.map { ClientConnectionCounts.Report($0) }, from: member.name)
         var counts: [Int: [WaterFilling.Report.Count]] = [:]
         // Skip zero counts of idle pools: every pool gets a report below, once per `fullReportInterval`.
         for count in report.counts {
@@ -223,13 +223,13 @@ package final class ClusterSide: @unchecked Sendable {
     }
 
     /// Applies a member's health check results.
-    package func receive(_ opinions: [Opinion], from member: MemberIdentity) {
+    package func receive(_ opinions: [HealthReport], from member: MemberIdentity) {
         var changed: Set<Int> = []
         var concerned: Set<Int> = []
         for opinion in opinions {
             guard let (pool, backend) = self.indices(of: opinion.key) else { continue }
             concerned.insert(pool)
-            let observation = ClusterVerdict.Observation(
+            let observation = ClusterHealthState.Observation(
                 isUp: opinion.isUp,
                 streak: Int(opinion.streak),
                 age: .milliseconds(Int64(opinion.ageMilliseconds)),
@@ -265,11 +265,11 @@ package final class ClusterSide: @unchecked Sendable {
         return load
     }
 
-    package func opinions(at time: Duration) -> [Opinion] {
+    package func opinions(at time: Duration) -> [HealthReport] {
         self.checked.flatMap { supervisor in
             supervisor.backends.compactMap { backend in
                 guard let observation = backend.verdict?.ownObservation(now: time) else { return nil }
-                return Opinion(
+                return HealthReport(
                     key: backend.shared.key,
                     isUp: observation.isUp,
                     streak: UInt16(clamping: observation.streak),
@@ -291,7 +291,7 @@ package final class ClusterSide: @unchecked Sendable {
 
     /// Marks members as faulty if they report backends as down that are up for this node.
     private func reviewMembers() {
-        var members = FaultyMembers()
+        var members = FaultyMemberDetector()
         for supervisor in self.checked {
             for case let verdict? in supervisor.backends.lazy.map(\.verdict) { members.count(verdict) }
         }

@@ -22,7 +22,7 @@ package final class PoolActivity: Sendable {
 }
 
 /// Samples one pool's local load for reports to the cluster, less often while the pool is idle.
-struct ReportedPool {
+struct PoolLoadSampler {
     /// The time without traffic after which a pool is idle.
     static let quietTime = Duration.seconds(10)
     /// The sampling interval of an idle pool.
@@ -84,9 +84,9 @@ struct ReportedPool {
 /// The counts and rates that this node reports for all pools.
 ///
 /// A read updates only the entries of pools that are due.
-struct ReportedPools {
+struct PoolLoadTable {
     /// In pool order, like `counts` and `rates`.
-    private(set) var pools: [ReportedPool] = []
+    private(set) var pools: [PoolLoadSampler] = []
     private(set) var counts: [LoadReport.BackendCount] = []
     private(set) var rates: [LoadReport.PoolRate] = []
     /// Each pool's offsets in `counts` and `rates`, or nil if those must be rebuilt.
@@ -97,7 +97,7 @@ struct ReportedPools {
         guard !patch.changes.isEmpty || patch.count != self.pools.count else { return }
         let displaced = patch.displaced(in: self.pools)
         let known = Dictionary(displaced.map { (ObjectIdentifier($0.activity), $0) }) { first, _ in first }
-        patch.map { known[ObjectIdentifier($0.shared.activity)] ?? ReportedPool($0) }.apply(to: &self.pools)
+        patch.map { known[ObjectIdentifier($0.shared.activity)] ?? PoolLoadSampler($0) }.apply(to: &self.pools)
         self.starts = nil
     }
 

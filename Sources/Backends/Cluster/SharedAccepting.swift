@@ -3,9 +3,9 @@ import NIOConcurrencyHelpers
 import Synchronization
 
 /// Tells a node's acceptors whether to accept from shared listening sockets, and counts their connections.
-package final class SharedAccepting: Sendable {
+package final class SharedAcceptState: Sendable {
     /// Whether an instance accepts new connections.
-    enum Part: Sendable {
+    enum Role: Sendable {
         /// No sibling shares the sockets, so this instance accepts all connections.
         case alone
         case takes
@@ -20,7 +20,7 @@ package final class SharedAccepting: Sendable {
     private static let restTime: UInt64 = 100_000_000
 
     private struct Published {
-        var part = Part.alone
+        var part = Role.alone
         /// When the role was last published, in monotonic nanoseconds.
         var at: UInt64 = 0
         /// Until when connections are left to siblings.
@@ -50,7 +50,7 @@ package final class SharedAccepting: Sendable {
     /// Publishes the node's role at `now`, in monotonic nanoseconds.
     ///
     /// Must be called periodically.
-    func publish(_ part: Part, at now: UInt64) {
+    func publish(_ part: Role, at now: UInt64) {
         self.published.withLockedValue { published in
             if self.isStale(published, at: now) { published.restsUntil = now + Self.restTime }
             published.part = part

@@ -13,7 +13,7 @@ package struct SiblingTable: Sendable {
 
     fileprivate struct Entry {
         var identity: MemberIdentity
-        var facts: NodeFacts
+        var facts: MemberMetadata
         var isAlive: Bool
         /// Whether the instance is unreachable over UDP, so missing reports are expected.
         var isTCPOnly: Bool
@@ -86,7 +86,7 @@ package struct SiblingTable: Sendable {
     /// Whether this node accepts connections from shared sockets.
     ///
     /// Ready instances accept. The others stand by as long as there is a ready one.
-    func part(at time: Duration) -> SharedAccepting.Part {
+    func part(at time: Duration) -> SharedAcceptState.Role {
         guard let own = self.own, own.accepts else { return .alone }
         let fresh = self.others.values.filter { $0.accepts && time - $0.heardAt <= self.wordLasts }
         guard !fresh.isEmpty else { return .alone }

@@ -1,7 +1,7 @@
 package import HTTPWire
 
 /// The protocol violation for which a backend's response is rejected, as shown in logs and metrics.
-package struct AnswerFault: Error, Hashable, Sendable {
+package struct InvalidResponseError: Error, Hashable, Sendable {
     /// A description of the violated rule.
     package let rule: String
     /// The offending header, if the rule is not specific to one.
@@ -15,7 +15,7 @@ package struct AnswerFault: Error, Hashable, Sendable {
     /// The rule, followed by the header name if there is one.
     package var text: String { self.field.map { "\(self.rule): \($0)" } ?? self.rule }
 
-    package init(_ error: HeadError) {
+    package init(_ error: HeadParseError) {
         self.init("\(error.reason)")
     }
 

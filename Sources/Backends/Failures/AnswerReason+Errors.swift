@@ -1,15 +1,15 @@
 import Certificates
 import Routing
 
-extension AnswerReason {
+extension LocalResponseReason {
     /// Maps a connect error to the reason for the local error response.
     package init(connectError error: any Error) {
-        if case StreamFailure.otherProtocol = error {
+        if case HTTP2BackendError.otherProtocol = error {
             self = .tlsProtocolError
             return
         }
         self =
-            switch ConnectFault(error) {
+            switch ConnectErrorKind(error) {
             case .timeout: .connectTimeout
             case .unreachable: .backendUnreachable
             case .exhausted: .resourcesExhausted

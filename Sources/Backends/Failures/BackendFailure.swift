@@ -9,7 +9,7 @@ package import Routing
 /// The kinds of backend failure that passive health checks distinguish.
 package enum BackendFailure: Equatable, Sendable {
     /// A connection failed to open or broke, which a single request cannot cause.
-    case connection(AnswerReason)
+    case connection(LocalResponseReason)
     /// The response timed out or stalled.
     case late
     /// The response is malformed.
@@ -18,7 +18,7 @@ package enum BackendFailure: Equatable, Sendable {
     case status(Int)
 
     /// Classifies the reason for which an exchange failed.
-    package init(_ reason: AnswerReason) {
+    package init(_ reason: LocalResponseReason) {
         self =
             switch reason {
             case .responseTimeout, .responseStalled: .late
@@ -48,7 +48,7 @@ package enum BackendFailure: Equatable, Sendable {
 }
 
 /// Defines which failures in live traffic count toward ejecting a pool's backends.
-package struct FailureRules: Sendable {
+package struct PassiveHealthRules: Sendable {
     /// The number of consecutive failures at which the control plane is notified.
     package let threshold: Int
     private let statuses: [ClosedRange<Int>]
@@ -74,12 +74,12 @@ package struct FailureRules: Sendable {
 }
 
 /// A hash of client and path, used to recognize repeated failures of the same request.
-package enum RequestMark {
+package enum RequestFingerprint {
     /// Computes a request's fingerprint.
     ///
     /// `head` is the request head sent to the backend. If it is nil, only the client is hashed.
     package static func make(client: IPAddress?, head: ByteBuffer?) -> UInt64 {
-        let client = HashSource.clientKey(client?.subscriber)
+        let client = HashKeySource.clientKey(client?.subscriber)
         guard let head else { return client }
         return head.withUnsafeReadableBytes { bytes in
             // `GET /path?query HTTP/1.1`

@@ -1,10 +1,10 @@
 /// Why a request to an HTTP/2 backend failed.
-package enum StreamFailure: Error {
+package enum HTTP2BackendError: Error {
     /// The backend did not process the request, so it is always safe to retry (RFC 9113 section 8.7).
     case refused
     /// The backend reset the stream before responding, but kept the connection.
     case reset
-    case malformed(AnswerFault)
+    case malformed(InvalidResponseError)
     /// The backend does not support tunneling other protocols over streams.
     case noTunnels
     /// The backend did not negotiate HTTP/2.

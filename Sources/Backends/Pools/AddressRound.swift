@@ -5,10 +5,10 @@ package import NIOCore
 /// Tries a backend's addresses in order until one accepts the connection.
 ///
 /// The addresses share the connect timeout, so that an unresponsive one leaves time for the next.
-package struct AddressRound {
+package struct AddressFailover {
     /// The next step after a connect failure.
     package enum Step {
-        case next(AddressRound)
+        case next(AddressFailover)
         /// No address is left to try, and the connection fails with this error.
         case over(any Error)
     }
@@ -23,7 +23,7 @@ package struct AddressRound {
     package let timeout: UInt64
     /// The deadline for all addresses together, and for the handshake with the one that accepts.
     package let end: UInt64
-    private let backend: BackendShared
+    private let backend: SharedBackend
     /// A port to use instead of the backend's, if any.
     private let port: Int?
     /// The addresses not yet tried.
@@ -39,7 +39,7 @@ package struct AddressRound {
     ///   - timeout: The total for all addresses, in nanoseconds.
     ///   - now: The monotonic time in nanoseconds.
     package init?(
-        _ backend: BackendShared,
+        _ backend: SharedBackend,
         port: Int? = nil,
         timeout: UInt64,
         now: UInt64 = NIODeadline.now().uptimeNanoseconds
@@ -49,7 +49,7 @@ package struct AddressRound {
     }
 
     private init?(
-        _ backend: BackendShared,
+        _ backend: SharedBackend,
         _ port: Int?,
         _ addresses: ArraySlice<SocketAddress>,
         end: UInt64,
@@ -80,7 +80,7 @@ package struct AddressRound {
         if self.port == nil { self.backend.failed(at: self.address) }
         // EADDRNOTAVAIL may only mean that this host lacks the address family, so prefer any other error.
         let fault = self.fault ?? (code == EADDRNOTAVAIL ? nil : error)
-        let rest = AddressRound(self.backend, self.port, self.others, end: self.end, now: now, fault: fault)
+        let rest = AddressFailover(self.backend, self.port, self.others, end: self.end, now: now, fault: fault)
         if let rest { return .next(rest) }
         self.backend.reachFailed(now: now)
         return .over(fault ?? error)

@@ -11,12 +11,12 @@ import Synchronization
 /// Must not block.
 ///
 /// A nil backend stands for all backends of the pool whose host names have no address.
-package typealias ConnectFailures = @Sendable (_ pool: String, _ backend: String?) -> Void
+package typealias ConnectFailureHandler = @Sendable (_ pool: String, _ backend: String?) -> Void
 
 /// The state of one backend that all event loops share: its counters and addresses.
 ///
 /// It survives every change that preserves the backend's name and address.
-package final class BackendShared: Sendable {
+package final class SharedBackend: Sendable {
     /// The minimum interval between connect failure reports, in nanoseconds.
     private static let tellingInterval: UInt64 = 1_000_000_000
     /// Nanoseconds for which keep-alive is disabled for a backend that serves one connection at a time.
@@ -42,7 +42,7 @@ package final class BackendShared: Sendable {
     private let fixed: [SocketAddress]?
     /// The resolved addresses, or nil for a backend without a host name.
     private let known: NIOLockedValueBox<BackendAddresses>?
-    private let failures: ConnectFailures
+    private let failures: ConnectFailureHandler
     /// The earliest time of the next connect failure report, in monotonic nanoseconds.
     private let nextWord = Atomic<UInt64>(0)
 
@@ -50,7 +50,7 @@ package final class BackendShared: Sendable {
     init(
         _ backend: ApusConfiguration.Pool.Backend,
         pool: String = "",
-        failures: @escaping ConnectFailures = { _, _ in }
+        failures: @escaping ConnectFailureHandler = { _, _ in }
     ) {
         self.name = backend.name
         self.endpoint = backend.address

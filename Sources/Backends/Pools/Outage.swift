@@ -5,7 +5,7 @@ import Synchronization
 /// Shared by all event loops.
 ///
 /// Times are monotonic nanoseconds.
-package final class Outage: Sendable {
+package final class PoolOutage: Sendable {
     /// The time allowed for a backend restart.
     ///
     /// Requests that arrive later in an outage do not wait.

@@ -4,14 +4,14 @@ import Gossip
 /// An immutable list of a pool's backends, with the data derived from it.
 ///
 /// Load balancing, health checks and cluster counts refer to a backend by its index in this list.
-package final class PoolRoster: Sendable {
+package final class PoolBackendList: Sendable {
     /// Lists up to this size are searched linearly, which saves the memory of a dictionary.
     private static let searchedMax = 8
 
     /// The backends from the configuration or from service discovery.
     package let configured: [Pool.Backend]
     /// The shared state of each backend.
-    package let backends: [BackendShared]
+    package let backends: [SharedBackend]
     /// The gossip key of each backend.
     let keys: [BackendKey]
     /// Increases by one with each new list of the pool.
@@ -31,7 +31,7 @@ package final class PoolRoster: Sendable {
     /// Whether passive health checks may eject a backend.
     let canEject: Bool
     /// The failures to report to the control plane, which ejects or checks the backend; nil if it can do neither.
-    package let failureRules: FailureRules?
+    package let failureRules: PassiveHealthRules?
 
     /// Creates a backend list.
     ///
@@ -46,11 +46,11 @@ package final class PoolRoster: Sendable {
     init(
         _ configured: [Pool.Backend],
         of pool: Pool,
-        previous: PoolRoster?,
-        leaving: [BackendShared] = [],
+        previous: PoolBackendList?,
+        leaving: [SharedBackend] = [],
         isClustered: Bool,
         stickyKeys: KeyRing?,
-        connectFailures: @escaping ConnectFailures
+        connectFailures: @escaping ConnectFailureHandler
     ) {
         self.configured = configured
         let hasLimits = configured.contains { $0.maxConnections != nil }
@@ -61,7 +61,7 @@ package final class PoolRoster: Sendable {
         let canEject = configured.count > 1 && (pool.passiveHealth?.maxEjectedPercent ?? 0) > 0
         self.canEject = canEject
         let isOfUse = canEject || pool.healthCheck != nil
-        self.failureRules = isOfUse ? FailureRules(pool.passiveHealth ?? .defaults) : nil
+        self.failureRules = isOfUse ? PassiveHealthRules(pool.passiveHealth ?? .defaults) : nil
         let former = configured.indices(in: previous?.configured ?? []).enumerated().map { index, former -> Int? in
             former.flatMap { previous?.backends[$0].endpoint == configured[index].address ? $0 : nil }
         }
@@ -71,7 +71,7 @@ package final class PoolRoster: Sendable {
         self.backends = configured.enumerated().map { index, backend in
             if let previous, let index = former[index] { return previous.backends[index] }
             return left[backend.name]?.first { $0.endpoint == backend.address }
-                ?? BackendShared(backend, pool: pool.name, failures: connectFailures)
+                ?? SharedBackend(backend, pool: pool.name, failures: connectFailures)
         }
         let keys = self.backends.map(\.key)
         self.keys = keys
@@ -92,17 +92,17 @@ package final class PoolRoster: Sendable {
     }
 
     /// Returns the indices in `before` of the backends that were removed.
-    func gone(from before: PoolRoster) -> [Int] {
+    func gone(from before: PoolBackendList) -> [Int] {
         var isGone = before.backends.map { _ in true }
         for case let index? in self.formerIndices { isGone[index] = false }
         return isGone.indices.filter { isGone[$0] }
     }
 
     /// Returns each backend's index in `other`, or nil where it is absent.
-    func indices(in other: PoolRoster) -> [Int?] { self.backends.map { other.index(of: $0) } }
+    func indices(in other: PoolBackendList) -> [Int?] { self.backends.map { other.index(of: $0) } }
 
     /// The index of a backend; nil when it is not in the list.
-    func index(of backend: BackendShared) -> Int? {
+    func index(of backend: SharedBackend) -> Int? {
         self.index(of: backend.key).flatMap { self.backends[$0] === backend ? $0 : nil }
     }
 

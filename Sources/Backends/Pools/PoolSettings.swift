@@ -10,11 +10,11 @@ package import Routing
 package struct PoolSettings: Sendable {
     package let name: String
     /// The pool name that marks requests for loop detection.
-    package let loopMark: FixedText
+    package let loopMark: PinnedString
     /// The load balancing algorithm.
     package let algorithm: Pool.Algorithm
     /// The source of the hash key, or ``HashSource/none`` if the algorithm does not hash.
-    package let hashKey: HashSource
+    package let hashKey: HashKeySource
     /// The maximum number of idle connections per backend and event loop.
     package let keepalive: Int
     package let connectTimeout: UInt64
@@ -41,25 +41,25 @@ package struct PoolSettings: Sendable {
     /// Whether request bodies are buffered before a backend gets the request.
     package let buffersRequests: Bool
     /// The version of the PROXY header that connections begin with; nil for none.
-    package let sendProxy: ProxyHeader.Version?
+    package let sendProxy: ProxyProtocolHeader.Version?
     /// Whether each request's host is sent to the backend as the TLS server name.
     package let asksForHosts: Bool
     /// Whether a connection is reused only for the same client (PROXY protocol) or host (SNI).
     package let keepsApart: Bool
     /// The retry policy, or nil for the default.
-    package let retries: RetryPlan?
+    package let retries: RetryPolicy?
     /// The percentage of requests that may be sent to a second backend, or nil for no limit.
     package let retryBudget: Int?
 
     init(_ pool: Pool) {
         self.name = pool.name
-        self.loopMark = FixedText(pool.name)
+        self.loopMark = PinnedString(pool.name)
         self.algorithm = pool.algorithm
         self.hashKey =
             switch pool.algorithm {
             case .roundRobin, .leastConnections, .random: .none
             case .ipHash: .clientAddress
-            case .consistentHash, .maglev: HashSource(pool.hashKey)
+            case .consistentHash, .maglev: HashKeySource(pool.hashKey)
             }
         self.keepalive = pool.keepalive
         self.connectTimeout = pool.timeouts.connect.nanoseconds
@@ -75,15 +75,15 @@ package struct PoolSettings: Sendable {
         self.concurrentStreams = pool.concurrentStreams
         self.abortsOnClose = pool.abortsOnClose
         self.buffersRequests = pool.buffersRequests
-        self.sendProxy = pool.sendProxy.map { ProxyHeader.Version($0) }
+        self.sendProxy = pool.sendProxy.map { ProxyProtocolHeader.Version($0) }
         self.asksForHosts = pool.tls?.asksForHosts == true
         self.keepsApart = self.sendProxy != nil || self.asksForHosts
-        self.retries = pool.retries.map { RetryPlan($0) }
+        self.retries = pool.retries.map { RetryPolicy($0) }
         self.retryBudget = (pool.retries ?? .defaults).budget
     }
 }
 
-extension ProxyHeader.Version {
+extension ProxyProtocolHeader.Version {
     init(_ version: Pool.SendProxy) {
         self = version == .v1 ? .v1 : .v2
     }

@@ -6,7 +6,7 @@ package import NIOConcurrencyHelpers
 import Synchronization
 
 /// The state of one pool that all event loops share, even when its backends change.
-package final class PoolShared: Sendable {
+package final class SharedPool: Sendable {
     /// The pool's configuration without its backends, which are in ``backendList``.
     package let pool: Pool
     /// The configuration as event loops read it.
@@ -29,26 +29,26 @@ package final class PoolShared: Sendable {
     /// Whether a backend is up or every backend has been checked.
     package var canServe: Bool { self.states.withLockedValue { $0.contains(.up) || !$0.contains(.unchecked) } }
     /// The limit on requests in flight; nil without a pool-level `max_connections`.
-    package let slots: Slots?
+    package let slots: SlotCounter?
     /// The limit on concurrent retries.
-    package let retries: Slots
-    package let outage: Outage
+    package let retries: SlotCounter
+    package let outage: PoolOutage
     package let activity = PoolActivity()
     private let isClustered: Bool
-    private let connectFailures: ConnectFailures
-    private let present: NIOLockedValueBox<PoolRoster>
+    private let connectFailures: ConnectFailureHandler
+    private let present: NIOLockedValueBox<PoolBackendList>
     /// The number of queued requests on all event loops.
     private let waitingTotal = Atomic<Int>(0)
     /// The arrival time of the oldest queued request on each event loop.
-    private let oldestByLoop: [OldestWaiting]
+    private let oldestByLoop: [OldestWaiter]
     /// The earliest time at which DNS resolution may be requested again, in monotonic nanoseconds.
     private let nextSearch = Atomic<UInt64>(0)
-    private let failuresHandler = NIOLockedValueBox<(@Sendable (BackendShared, BackendFailure) -> Void)?>(nil)
+    private let failuresHandler = NIOLockedValueBox<(@Sendable (SharedBackend, BackendFailure) -> Void)?>(nil)
 
     /// Boxes an atomic timestamp so that it can be stored in an array.
     ///
     /// Only its event loop writes it.
-    private final class OldestWaiting: Sendable {
+    private final class OldestWaiter: Sendable {
         /// Nanoseconds of the monotonic clock; `UInt64.max` while no request waits.
         let time = Atomic<UInt64>(.max)
     }
@@ -65,8 +65,8 @@ package final class PoolShared: Sendable {
         isClustered: Bool = false,
         stickyKeys: KeyRing? = nil,
         tls: BackendTLS? = nil,
-        previous: PoolShared? = nil,
-        connectFailures: @escaping ConnectFailures = { _, _ in }
+        previous: SharedPool? = nil,
+        connectFailures: @escaping ConnectFailureHandler = { _, _ in }
     ) {
         var settled = pool
         settled.backends = []
@@ -77,15 +77,15 @@ package final class PoolShared: Sendable {
         self.settings = PoolSettings(pool)
         // Validation has already rejected invalid regexes.
         self.expectedBody = try? ExpectedBody(pool.healthCheck)
-        self.retries = Slots(limit: pool.retries?.limit)
-        self.outage = previous?.outage ?? Outage()
+        self.retries = SlotCounter(limit: pool.retries?.limit)
+        self.outage = previous?.outage ?? PoolOutage()
         self.slots = pool.maxConnections.map { limit in
-            let slots = previous?.slots ?? Slots()
+            let slots = previous?.slots ?? SlotCounter()
             slots.setLimit(limit)
             return slots
         }
         self.stickyKeys = stickyKeys
-        let roster = PoolRoster(
+        let roster = PoolBackendList(
             pool.backends,
             of: settled,
             previous: previous?.roster,
@@ -97,23 +97,23 @@ package final class PoolShared: Sendable {
         let state = pool.healthCheck == nil ? BackendState.up : .unchecked
         self.states = NIOLockedValueBox(pool.backends.map { _ in state })
         self.isServing = NIOLockedValueBox(state == .up)
-        self.oldestByLoop = (0..<loops).map { _ in OldestWaiting() }
+        self.oldestByLoop = (0..<loops).map { _ in OldestWaiter() }
     }
 
     /// The latest backend list.
     ///
     /// Event loops use the one in their snapshot, which lags slightly.
-    package var roster: PoolRoster { self.present.withLockedValue { $0 } }
+    package var roster: PoolBackendList { self.present.withLockedValue { $0 } }
 
-    var backends: [BackendShared] { self.roster.backends }
+    var backends: [SharedBackend] { self.roster.backends }
 
     /// Replaces the backend list and returns it.
     ///
     /// Current backends and those in `leaving` keep their counters.
     ///
     /// Only the pool's supervisor calls this.
-    func change(to backends: [Pool.Backend], leaving: [BackendShared]) -> PoolRoster {
-        let roster = PoolRoster(
+    func change(to backends: [Pool.Backend], leaving: [SharedBackend]) -> PoolBackendList {
+        let roster = PoolBackendList(
             backends,
             of: self.pool,
             previous: self.roster,
@@ -129,14 +129,14 @@ package final class PoolShared: Sendable {
     /// Sets the handler for backends that reach the failure threshold.
     ///
     /// Called once, by the pool's supervisor.
-    package func onFailures(_ handler: @escaping @Sendable (_ backend: BackendShared, _ last: BackendFailure) -> Void) {
+    package func onFailures(_ handler: @escaping @Sendable (_ backend: SharedBackend, _ last: BackendFailure) -> Void) {
         self.failuresHandler.withLockedValue { $0 = handler }
     }
 
     /// Reports that a backend has reached the threshold of consecutive failures.
     ///
     /// Does not block.
-    package func failuresReached(backend: BackendShared, _ last: BackendFailure) {
+    package func failuresReached(backend: SharedBackend, _ last: BackendFailure) {
         self.failuresHandler.withLockedValue { $0 }?(backend, last)
     }
 

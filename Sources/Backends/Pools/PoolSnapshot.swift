@@ -3,7 +3,7 @@ package import Balancing
 /// An immutable view of a pool that the control plane publishes to the event loops.
 package struct PoolSnapshot: Sendable {
     /// The backend list that all indices in the snapshot refer to.
-    package let roster: PoolRoster
+    package let roster: PoolBackendList
     /// The load balancing table.
     package let table: PickTable
     /// Whether each backend may receive new requests.

@@ -3,10 +3,10 @@ import Balancing
 import Health
 
 /// A backend that was removed from its pool but still has requests or TCP streams.
-package struct LeavingBackend: Sendable {
+package struct RemovedBackend: Sendable {
     /// The backend's last configuration.
     package let configured: Pool.Backend
-    package let shared: BackendShared
+    package let shared: SharedBackend
     let since: Duration
     /// When the remaining TCP streams are closed, or nil to let them finish.
     let end: Duration?
@@ -25,7 +25,7 @@ extension PoolSupervisor {
     /// Replaces the pool's backends.
     ///
     /// `overrides` returns the operator overrides for the new list, or nil if there are none.
-    func change(to backends: [Pool.Backend], decisions: (PoolRoster) -> [BackendOverrides]?) {
+    func change(to backends: [Pool.Backend], decisions: (PoolBackendList) -> [BackendOverrides]?) {
         let before = self.roster
         let now = self.now()
         let roster = self.shared.change(to: backends, leaving: self.leaving.map(\.shared))
@@ -52,7 +52,7 @@ extension PoolSupervisor {
     // MARK: Removed backends
 
     /// Tracks newly removed backends, and forgets those that are idle or were added again.
-    private func keepLeaving(_ gone: [Int], of before: PoolRoster, present: PoolRoster, now: Duration) {
+    private func keepLeaving(_ gone: [Int], of before: PoolBackendList, present: PoolBackendList, now: Duration) {
         self.leaving.removeAll { leaving in
             present.index(of: leaving.shared) != nil
                 || leaving.shared.load.inFlight == 0 && now - leaving.since >= Self.publishingTime
@@ -60,7 +60,7 @@ extension PoolSupervisor {
         let end = self.shared.pool.drainDeadline.map { now + $0 }
         for index in gone {
             let (configured, shared) = (before.configured[index], before.backends[index])
-            self.leaving.append(LeavingBackend(configured: configured, shared: shared, since: now, end: end))
+            self.leaving.append(RemovedBackend(configured: configured, shared: shared, since: now, end: end))
         }
     }
 

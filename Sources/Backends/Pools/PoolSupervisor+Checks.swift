@@ -34,7 +34,7 @@ extension PoolSupervisor {
     func judge(
         _ backend: Int,
         reason: String = "reported by other members",
-        _ event: (inout ClusterVerdict, Duration) -> ClusterVerdict.Change
+        _ event: (inout ClusterHealthState, Duration) -> ClusterHealthState.Change
     ) -> Bool {
         let now = self.now()
         guard let change = self.backends[backend].judge(now: now, event) else { return false }
@@ -54,7 +54,7 @@ extension PoolSupervisor {
     }
 
     /// Starts, repeats or stops this node's checks of a backend.
-    private func perform(_ checks: ClusterVerdict.Checks, backend: Int) {
+    private func perform(_ checks: ClusterHealthState.CheckAction, backend: Int) {
         switch checks {
         case .unchanged: break
         case .begin: self.beginChecks(of: backend)
@@ -107,7 +107,7 @@ extension PoolSupervisor {
         checker.start()
     }
 
-    private func checked(_ shared: BackendShared, _ conclusion: HealthCheckStateMachine.Conclusion) {
+    private func checked(_ shared: SharedBackend, _ conclusion: HealthCheckStateMachine.Conclusion) {
         guard let backend = self.roster.index(of: shared) else { return }
         if conclusion.failure == nil {
             self.backends[backend].checkCounts.successes &+= 1
@@ -156,7 +156,7 @@ extension PoolSupervisor {
     private static let loggingInterval = Duration.seconds(60)
 
     /// Handles a backend that has reached the threshold of consecutive failures.
-    package func failuresReached(backend shared: BackendShared, _ last: BackendFailure) {
+    package func failuresReached(backend shared: SharedBackend, _ last: BackendFailure) {
         guard let backend = self.roster.index(of: shared) else { return }
         // Trigger an active check to see whether the backend fails for all requests.
         _ = self.judge(backend) { $0.failed(now: $1) }

@@ -96,7 +96,7 @@ extension PoolSupervisor {
     }
 
     /// Applies a member's health report and returns whether the backend's verdict changed.
-    func receive(_ observation: ClusterVerdict.Observation, about backend: Int, from member: String) -> Bool {
+    func receive(_ observation: ClusterHealthState.Observation, about backend: Int, from member: String) -> Bool {
         self.judge(backend) { $0.heard(from: member, observation, now: $1) }
     }
 

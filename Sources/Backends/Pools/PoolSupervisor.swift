@@ -14,14 +14,14 @@ package import NIOCore
 ///
 /// Confined to the control event loop.
 package final class PoolSupervisor: @unchecked Sendable {
-    package let shared: PoolShared
+    package let shared: SharedPool
     /// The current backend list, which all indices refer to.
-    package private(set) var roster: PoolRoster
+    package private(set) var roster: PoolBackendList
     /// The state of each backend.
     package internal(set) var backends: [SupervisedBackend]
-    let surroundings: PoolSurroundings
+    let surroundings: PoolEnvironment
     let eventLoop: any EventLoop
-    let loops: Loops
+    let loops: EventLoopCallbacks
     private let logger: Logger
     var random: FastGenerator
     private(set) var isRunning = false
@@ -38,9 +38,9 @@ package final class PoolSupervisor: @unchecked Sendable {
     // MARK: Removed backends
 
     /// Removed backends that may still have requests in flight.
-    package var leaving: [LeavingBackend] = []
+    package var leaving: [RemovedBackend] = []
     /// The accumulated health check counters of removed backends.
-    package private(set) var formerChecks = CheckCounts()
+    package private(set) var formerChecks = HealthCheckCounters()
 
     // MARK: The cluster
 
@@ -58,19 +58,19 @@ package final class PoolSupervisor: @unchecked Sendable {
     /// The previous list's coordinator and each current backend's index in it, kept until a new coordinator exists.
     @Boxed var formerCoordinator: (PoolCoordinator, indices: [Int?])?
     /// This node's share of the pool-level `max_connections`.
-    var ownLimit = SharedLimit()
+    var ownLimit = ClusterConnectionLimit()
 
     /// Creates a supervisor, which is inactive until ``start()``.
     ///
     /// On a reload, remaining backends inherit their state from `previous`.
     package init(
-        shared: PoolShared,
-        surroundings: PoolSurroundings,
+        shared: SharedPool,
+        surroundings: PoolEnvironment,
         eventLoop: any EventLoop,
         logger: Logger,
         seed: UInt64,
         previous: PoolSupervisor?,
-        loops: Loops
+        loops: EventLoopCallbacks
     ) {
         self.shared = shared
         let roster = shared.roster
@@ -86,7 +86,7 @@ package final class PoolSupervisor: @unchecked Sendable {
             of: roster,
             former: previous?.backends ?? [],
             indices: previous.map { roster.indices(in: $0.roster) } ?? roster.backends.map { _ in nil },
-            rules: SupervisedBackend.Rules(
+            rules: SupervisedBackend.PoolContext(
                 nodeName: surroundings.nodeName,
                 check: check,
                 isSameCheck: check?.kind == formerCheck?.kind && check?.port == formerCheck?.port,
@@ -115,7 +115,7 @@ package final class PoolSupervisor: @unchecked Sendable {
     /// Returns the initial round robin position.
     ///
     /// It differs per cluster node to avoid lockstep, and is random without a cluster.
-    private static func cursor(_ surroundings: PoolSurroundings, seed: UInt64) -> RoundRobinCursor {
+    private static func cursor(_ surroundings: PoolEnvironment, seed: UInt64) -> RoundRobinCursor {
         surroundings.isClustered ? RoundRobinCursor(node: surroundings.nodeName) : RoundRobinCursor(phase: seed)
     }
 
@@ -124,10 +124,10 @@ package final class PoolSupervisor: @unchecked Sendable {
     /// `indices` maps each backend to its index in `former`, or nil if it is new. `joinedAt` is when the new ones were
     /// added, if known.
     private static func records(
-        of roster: PoolRoster,
+        of roster: PoolBackendList,
         former: [SupervisedBackend],
         indices: [Int?],
-        rules: SupervisedBackend.Rules,
+        rules: SupervisedBackend.PoolContext,
         joinedAt: Duration?
     ) -> [SupervisedBackend] {
         roster.backends.indices.map { index in
@@ -144,7 +144,7 @@ package final class PoolSupervisor: @unchecked Sendable {
     /// Switches to a new backend list; the caller must then call ``update()``.
     ///
     /// `gone` holds the indices of removed backends. `joinedAt` is when the new ones were added, if known.
-    func setRoster(_ roster: PoolRoster, gone: [Int], joinedAt: Duration?) {
+    func setRoster(_ roster: PoolBackendList, gone: [Int], joinedAt: Duration?) {
         for index in gone {
             self.backends[index].checker?.stop()
             self.formerChecks.add(self.backends[index].checkCounts)
@@ -155,7 +155,7 @@ package final class PoolSupervisor: @unchecked Sendable {
             of: roster,
             former: self.backends,
             indices: indices,
-            rules: SupervisedBackend.Rules(
+            rules: SupervisedBackend.PoolContext(
                 nodeName: self.surroundings.nodeName,
                 check: self.shared.pool.healthCheck,
                 isSameCheck: true,

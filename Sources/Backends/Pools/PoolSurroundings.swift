@@ -1,23 +1,23 @@
 import NIOCore
 
 /// The node-level settings and services that pools depend on.
-package struct PoolSurroundings: Sendable {
+package struct PoolEnvironment: Sendable {
     /// The node's name, unique in the cluster.
     package var nodeName: String
     package var zone: String?
     /// Whether other nodes balance over the same backends.
     package var isClustered: Bool
     /// Called when a backend is unreachable.
-    package var connectFailures: ConnectFailures
+    package var connectFailures: ConnectFailureHandler
     /// The monotonic clock used for health state.
     var now: @Sendable () -> Duration
-    let checks = SharedPace()
+    let checks = LazyCheckScheduler()
 
     package init(
         nodeName: String,
         zone: String?,
         isClustered: Bool,
-        connectFailures: @escaping ConnectFailures = { _, _ in },
+        connectFailures: @escaping ConnectFailureHandler = { _, _ in },
         now: @escaping @Sendable () -> Duration = { PoolSupervisor.now }
     ) {
         self.nodeName = nodeName
@@ -31,11 +31,11 @@ package struct PoolSurroundings: Sendable {
 /// Creates the node's health check scheduler when the first pool needs it.
 ///
 /// Confined to the control event loop.
-final class SharedPace: @unchecked Sendable {
-    private var pace: CheckPace?
+final class LazyCheckScheduler: @unchecked Sendable {
+    private var pace: HealthCheckScheduler?
 
-    func pace(on eventLoop: any EventLoop) -> CheckPace {
-        let pace = self.pace ?? CheckPace(eventLoop: eventLoop)
+    func pace(on eventLoop: any EventLoop) -> HealthCheckScheduler {
+        let pace = self.pace ?? HealthCheckScheduler(eventLoop: eventLoop)
         self.pace = pace
         return pace
     }
@@ -43,24 +43,24 @@ final class SharedPace: @unchecked Sendable {
 
 extension PoolSupervisor {
     /// The callbacks through which a supervisor reaches the worker event loops.
-    package struct Loops {
+    package struct EventLoopCallbacks {
         /// Sends a snapshot to all event loops.
         package var publish: (PoolSnapshot) -> Void
         /// Makes queued requests check for a free slot.
         package var offerRoom: () -> Void
         /// Closes the remaining TCP streams of a removed backend.
-        package var endStreams: (BackendShared) -> Void
+        package var endStreams: (SharedBackend) -> Void
         /// Retires connections to addresses that a backend no longer has.
-        package var moved: (BackendShared) -> Void
+        package var moved: (SharedBackend) -> Void
         /// Closes a backend's idle connections and reports on the control loop whether there were any.
-        package var closeKept: (BackendShared, @escaping @Sendable (Bool) -> Void) -> Void
+        package var closeKept: (SharedBackend, @escaping @Sendable (Bool) -> Void) -> Void
 
         package init(
             publish: @escaping (PoolSnapshot) -> Void,
             offerRoom: @escaping () -> Void,
-            endStreams: @escaping (BackendShared) -> Void = { _ in },
-            moved: @escaping (BackendShared) -> Void = { _ in },
-            closeKept: @escaping (BackendShared, @escaping @Sendable (Bool) -> Void) -> Void = { $1(false) }
+            endStreams: @escaping (SharedBackend) -> Void = { _ in },
+            moved: @escaping (SharedBackend) -> Void = { _ in },
+            closeKept: @escaping (SharedBackend, @escaping @Sendable (Bool) -> Void) -> Void = { $1(false) }
         ) {
             self.publish = publish
             self.offerRoom = offerRoom

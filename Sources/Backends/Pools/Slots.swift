@@ -1,7 +1,7 @@
 import Synchronization
 
 /// A non-blocking semaphore shared by all event loops, used for example to limit connections.
-package final class Slots: Sendable {
+package final class SlotCounter: Sendable {
     let taken = Atomic<Int>(0)
     let limit: Atomic<Int>
 

@@ -10,14 +10,14 @@ package import Health
 package struct SupervisedBackend: Sendable {
     /// A reference into the pool's configured backends, which takes less memory than a copy.
     private var entry: (list: [Pool.Backend], index: Int)
-    package let shared: BackendShared
+    package let shared: SharedBackend
     /// When the backend was added to the running pool, or nil if it was present at startup.
     @Boxed private(set) var joinedAt: Duration?
     /// The combined result of this node's and the cluster's health checks; nil without a health check.
-    @Boxed var verdict: ClusterVerdict?
+    @Boxed var verdict: ClusterHealthState?
     /// The local health checker, or nil while this node does not check the backend.
     var checker: HealthChecker?
-    package var checkCounts = CheckCounts()
+    package var checkCounts = HealthCheckCounters()
     var overload = OverloadDetector()
     /// When the backend last passed a local health check.
     @Boxed package var passedCheckAt: Duration?
@@ -48,7 +48,7 @@ package struct SupervisedBackend: Sendable {
     @Boxed var rampStart: Duration?
 
     /// The settings common to all backends of a pool.
-    struct Rules {
+    struct PoolContext {
         let nodeName: String
         let check: HealthCheck?
         /// Whether the kind of health check is unchanged, so that earlier results still apply.
@@ -63,9 +63,9 @@ package struct SupervisedBackend: Sendable {
     /// the running pool.
     init(
         _ index: Int,
-        in roster: PoolRoster,
+        in roster: PoolBackendList,
         former: SupervisedBackend?,
-        rules: Rules,
+        rules: PoolContext,
         joinedAt: Duration?
     ) {
         self = former ?? SupervisedBackend(index, in: roster, joinedAt: joinedAt)
@@ -80,23 +80,23 @@ package struct SupervisedBackend: Sendable {
     }
 
     /// Creates the record of a new backend.
-    private init(_ index: Int, in roster: PoolRoster, joinedAt: Duration?) {
+    private init(_ index: Int, in roster: PoolBackendList, joinedAt: Duration?) {
         self.entry = (roster.configured, index)
         self.shared = roster.backends[index]
         self.joinedAt = joinedAt
         self.totals = self.shared.load.totals
     }
 
-    private static func verdict(former: SupervisedBackend?, rules: Rules, isAdded: Bool) -> ClusterVerdict? {
+    private static func verdict(former: SupervisedBackend?, rules: PoolContext, isAdded: Bool) -> ClusterHealthState? {
         guard let check = rules.check else { return nil }
-        let timing = ClusterVerdict.Timing(interval: check.interval, timeout: check.timeout)
+        let timing = ClusterHealthState.Timing(interval: check.interval, timeout: check.timeout)
         if rules.isSameCheck, var verdict = former?.verdict {
             verdict.timing = timing
             return verdict
         }
         // A backend that was in use keeps serving until the new check marks it down.
         let wasInUse = former.map { $0.isUsable || $0.keepsSessions } ?? false
-        return ClusterVerdict(
+        return ClusterHealthState(
             own: rules.nodeName,
             timing: timing,
             state: wasInUse ? .up : .unchecked,
@@ -222,15 +222,15 @@ extension SupervisedBackend {
     /// Applies an event to the verdict; nil without one.
     mutating func judge(
         now: Duration,
-        _ event: (inout ClusterVerdict, Duration) -> ClusterVerdict.Change
-    ) -> ClusterVerdict.Change? {
+        _ event: (inout ClusterHealthState, Duration) -> ClusterHealthState.Change
+    ) -> ClusterHealthState.Change? {
         // Record successful requests before any event that could mark the backend down.
         self.collectSuccess(now: now)
         return self.verdict?.apply(event, now: now)
     }
 }
 
-extension ClusterVerdict {
+extension ClusterHealthState {
     fileprivate mutating func apply(_ event: (inout Self, Duration) -> Change, now: Duration) -> Change {
         event(&self, now)
     }
@@ -238,10 +238,10 @@ extension ClusterVerdict {
 
 /// The active operator overrides of one backend.
 package struct BackendOverrides: Sendable, Equatable {
-    @Boxed package var weight: Decision?
-    @Boxed package var drain: Decision?
+    @Boxed package var weight: BackendOverride?
+    @Boxed package var drain: BackendOverride?
 
-    package init(weight: Decision? = nil, drain: Decision? = nil) {
+    package init(weight: BackendOverride? = nil, drain: BackendOverride? = nil) {
         self.weight = weight
         self.drain = drain
     }
@@ -254,7 +254,7 @@ package struct BackendOverrides: Sendable, Equatable {
     var isDraining: Bool { self.drain?.value.map { $0 > 0 } ?? false }
 }
 
-package struct CheckCounts: Sendable, Equatable {
+package struct HealthCheckCounters: Sendable, Equatable {
     package var successes: UInt64 = 0
     package var failures: UInt64 = 0
     /// The number of ejections by passive health checks.
@@ -262,7 +262,7 @@ package struct CheckCounts: Sendable, Equatable {
 
     package init() {}
 
-    mutating func add(_ other: CheckCounts) {
+    mutating func add(_ other: HealthCheckCounters) {
         self.successes &+= other.successes
         self.failures &+= other.failures
         self.ejections &+= other.ejections

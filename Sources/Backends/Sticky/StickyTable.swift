@@ -16,7 +16,7 @@ package final class StickyTable: Sendable {
     /// The time within which all nodes of a cluster learn of a new backend.
     private static let newsTime: UInt32 = 60
 
-    let kind: Sticky.Kind
+    let kind: StickySettings.Kind
     package let name: [UInt8]
     /// Hashes of the backend names, used to choose a fallback backend.
     package let nameHashes: [UInt64]
@@ -50,7 +50,7 @@ package final class StickyTable: Sendable {
     ///
     /// Tags are reused from `previous`, so only those of new backends are computed.
     init(
-        _ sticky: Sticky,
+        _ sticky: StickySettings,
         pool: String,
         backends: [Pool.Backend],
         ring: KeyRing,
@@ -100,7 +100,7 @@ package final class StickyTable: Sendable {
         }
     }
 
-    private static func attributes(_ cookie: Sticky.Cookie) -> Attributes {
+    private static func attributes(_ cookie: StickySettings.Cookie) -> Attributes {
         var text = "; Path=\(cookie.path)"
         if let ttl = cookie.ttl { text += "; Max-Age=\(ttl.components.seconds)" }
         if let domain = cookie.domain, !domain.contains("${") { text += "; Domain=\(domain)" }
@@ -142,9 +142,9 @@ package final class StickyTable: Sendable {
             self.lookAtOwn(value, now: now, &session)
         } else {
             if session.result == .new, !value.isEmpty {
-                session.substituteKey = SessionTag.withoutTag(value) { XXH64.hash($0) }
+                session.substituteKey = StickyCookieTag.withoutTag(value) { XXH64.hash($0) }
             }
-            guard let token = SessionTag.token(of: value), let bytes = Base64.decode(token, as: .url) else { return }
+            guard let token = StickyCookieTag.token(of: value), let bytes = Base64.decode(token, as: .url) else { return }
             self.settle(StickyKey.Tag(bytes: bytes), &session)
         }
     }
@@ -210,7 +210,7 @@ package final class StickyTable: Sendable {
     ///
     /// Empty if the domain is static or the template yields an invalid one.
     package func domain(for request: RequestView) -> [UInt8] {
-        guard let domain = self.domain?.text(TemplateValues(request: request)), Names.isDomain(domain) else {
+        guard let domain = self.domain?.text(TemplateValues(request: request)), NameSyntax.isDomain(domain) else {
             return []
         }
         return Array("; Domain=\(domain)".utf8)
@@ -228,6 +228,6 @@ package final class StickyTable: Sendable {
 
     /// Returns the prefix added to the application's cookie value when this backend sets it.
     package func sessionTag(backend: Int) -> [UInt8] {
-        SessionTag.bytes(token: Base64.encode(self.tags[backend][0].bytes, as: .url))
+        StickyCookieTag.bytes(token: Base64.encode(self.tags[backend][0].bytes, as: .url))
     }
 }

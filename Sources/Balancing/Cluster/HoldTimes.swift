@@ -1,7 +1,7 @@
 /// The locally measured time that exchanges stay in flight (hold time), per pool and per backend.
 ///
 /// Peers' reported counts decay at the rate at which exchanges complete at the backend.
-struct HoldTimes: Sendable {
+struct HoldTimeEstimator: Sendable {
     /// The pool-wide moving average over about 100 exchanges, in seconds.
     ///
     /// Zero before the first exchange.
@@ -31,7 +31,7 @@ struct HoldTimes: Sendable {
     }
 
     /// Inherits the measurements of a previous backend list, whose vectors `carry` converts to the new layout.
-    mutating func takeOver(from old: HoldTimes, _ carry: ([SIMD8<Float>]) -> [SIMD8<Float>]) {
+    mutating func takeOver(from old: HoldTimeEstimator, _ carry: ([SIMD8<Float>]) -> [SIMD8<Float>]) {
         mean = old.mean
         (rates, sums, counts) = (carry(old.rates), carry(old.sums), carry(old.counts))
     }

@@ -32,10 +32,10 @@ struct MemberRanks: Sendable {
 
     /// This node's rank at each backend in a rotation, from 0 to the number of peers.
     func ranks(turn: UInt64) -> [Int] {
-        let shift = turn == 0 ? 0 : Mixing.mix(turn)
+        let shift = turn == 0 ? 0 : HashMixer.mix(turn)
         return backends.map { backend in
-            let mine = Mixing.mix(own ^ backend ^ shift)
-            return others.reduce(0) { $0 + (Mixing.mix($1 ^ backend ^ shift) < mine ? 1 : 0) }
+            let mine = HashMixer.mix(own ^ backend ^ shift)
+            return others.reduce(0) { $0 + (HashMixer.mix($1 ^ backend ^ shift) < mine ? 1 : 0) }
         }
     }
 

@@ -14,7 +14,7 @@ extension WaterFilling {
 }
 
 /// The other live members' load reports for one pool.
-struct OtherMembers: Sendable {
+struct PeerLoads: Sendable {
     /// One member's latest numbers.
     private struct Entry: Sendable {
         let name: String
@@ -44,7 +44,7 @@ struct OtherMembers: Sendable {
     }
 
     /// Inherits the reports for a previous backend list, whose vectors `carry` converts to the new layout.
-    mutating func takeOver(from old: OtherMembers, _ carry: ([SIMD8<Float>]) -> [SIMD8<Float>]) {
+    mutating func takeOver(from old: PeerLoads, _ carry: ([SIMD8<Float>]) -> [SIMD8<Float>]) {
         indices = old.indices
         entries = old.entries.map { entry in
             var entry = entry

@@ -15,11 +15,11 @@
 /// ``BackendLoad/end(nanoseconds:isFailure:)``, from which hold times and arrival rates follow.
 package struct PoolCoordinator: Sendable {
     /// The targets and limits that this pool's ``PickTable`` reads.
-    package let board: TargetBoard
+    package let board: SharedTargets
     /// The state of the algorithm.
     package private(set) var policy: WaterFilling
     private var backends: [PickTable.Backend]
-    private var limits: [SharedLimit]
+    private var limits: [ClusterConnectionLimit]
     /// Backends that have a `max_connections`.
     private var limited: [Int] = []
     private var own: [Int]
@@ -41,9 +41,9 @@ package struct PoolCoordinator: Sendable {
     ) {
         let isNear = backends.map(\.isNear)
         policy = WaterFilling(node: node, backends: backends.map(\.name), isNear: isNear, constants: constants)
-        board = TargetBoard(policy.layout)
+        board = SharedTargets(policy.layout)
         self.backends = backends
-        limits = backends.map { _ in SharedLimit() }
+        limits = backends.map { _ in ClusterConnectionLimit() }
         own = backends.map(\.load.inFlight)
         seen = backends.map(\.load.totals)
         arrivals = 0
@@ -187,7 +187,7 @@ package struct PoolCoordinator: Sendable {
     }
 
     private func writeTies() {
-        let ties = policy.ranks.map { TieDraw.tie(Float($0) / Float(policy.nodeCount)) }
+        let ties = policy.ranks.map { TieBreaker.tie(Float($0) / Float(policy.nodeCount)) }
         for (number, vector) in board.layout.vectors(ties).enumerated() { board.block(number).writeTies(vector) }
     }
 }

@@ -15,7 +15,7 @@
 /// Measured with load that starts and ends on all nodes at once, reports every 100 ms, and a `max` of 10 and of 100: 3
 /// nodes overshot by at most 2 and by 0.1 to 0.3 on average, and 10 nodes by at most 9 and by 0.3 to 0.6. With 10 % of
 /// reports lost, the overshoot was up to 20 of 100.
-package struct SharedLimit: Sendable {
+package struct ClusterConnectionLimit: Sendable {
     /// This node's last two reports about the backend.
     private var told: (last: Int, before: Int) = (0, 0)
 

@@ -6,7 +6,7 @@ struct TargetBlocks: Sendable {
     private static let windowMax = 32
 
     private struct Block: Sendable {
-        let gates: GateBlock
+        let gates: BackendSlotBlock
         /// 0 for backends that take new work, infinite for all other lanes.
         var bias = SIMD8<Float>(repeating: .infinity)
         /// Mixed into a pick's random bits, so that its draws differ from block to block.
@@ -19,16 +19,16 @@ struct TargetBlocks: Sendable {
     private let hasLimits: Bool
 
     /// Builds a table's blocks, or none without a board.
-    init(gates: [Gate], board: TargetBoard?) {
+    init(gates: [BackendSlot], board: SharedTargets?) {
         hasLimits = gates.contains { $0.limit != .max && $0.limit != 0 }
         let layout = board?.layout ?? TierLayout(isNear: [])
         tiers = (layout.tiers.first ?? 0..<0, layout.tiers.dropFirst().first ?? 0..<0)
         blocks = (0..<layout.vectorCount).map { number in
             let indices = layout.indices[number * 8..<number * 8 + 8]
-            let lanes: [Gate?] = indices.map { $0 >= 0 && gates[$0].limit > 0 ? gates[$0] : nil }
-            let salt = SIMD2(Mixing.mix(UInt64(2 * number)), Mixing.mix(UInt64(2 * number + 1)))
+            let lanes: [BackendSlot?] = indices.map { $0 >= 0 && gates[$0].limit > 0 ? gates[$0] : nil }
+            let salt = SIMD2(HashMixer.mix(UInt64(2 * number)), HashMixer.mix(UInt64(2 * number + 1)))
             var block = Block(
-                gates: GateBlock(lanes, configured: Array(indices)),
+                gates: BackendSlotBlock(lanes, configured: Array(indices)),
                 salt: unsafeBitCast(salt, to: SIMD8<UInt16>.self)
             )
             for lane in lanes.indices where lanes[lane] != nil { block.bias[lane] = 0 }
@@ -41,7 +41,7 @@ struct TargetBlocks: Sendable {
     /// Only untried backends with a target and spare capacity count. ``TieBreaker`` derives the tie value from `(rank +
     /// U(0, 1)) / N`. Most blocks cannot win even with a draw of 0, so random numbers are drawn only for the rest. In a
     /// large tier, a pick scans a window of adjacent blocks from a random offset.
-    func least(inFar isFar: Bool, board: BoardReader, random: inout FastGenerator, tried: Tried) -> Int? {
+    func least(inFar isFar: Bool, board: SharedTargetsReader, random: inout FastGenerator, tried: TriedIndices) -> Int? {
         let numbers = isFar ? tiers.far : tiers.near
         var best = Best(bits: unsafeBitCast(SIMD2<UInt64>(random.next(), random.next()), to: SIMD8<UInt16>.self))
         if numbers.count > Self.windowMax {
@@ -68,7 +68,7 @@ struct TargetBlocks: Sendable {
     }
 
     @inline(__always)
-    private func scan(_ numbers: Range<Int>, board: BoardReader, tried: Tried, best: inout Best) {
+    private func scan(_ numbers: Range<Int>, board: SharedTargetsReader, tried: TriedIndices, best: inout Best) {
         let jitter = board.jitter
         // A local copy, which the compiler can keep in registers.
         var found = best
@@ -82,7 +82,7 @@ struct TargetBlocks: Sendable {
                 // 0 * infinity is not a number (NaN), for which the comparison is false too.
                 guard any((loads + ties) * reciprocals .< found.score) else { continue }
                 let draws = Self.uniform(found.bits, salt: blocks[number].salt) * jitter
-                var scores = (loads + TieDraw.tie(from: ties, adding: draws)) * reciprocals
+                var scores = (loads + TieBreaker.tie(from: ties, adding: draws)) * reciprocals
                 if hasLimits { scores.replace(with: .infinity, where: inFlight .>= entry.limits) }
                 if !tried.isEmpty { scores.replace(with: .infinity, where: tried.mask(blocks[number].gates.indices)) }
                 guard any(scores .< found.score) else { continue }

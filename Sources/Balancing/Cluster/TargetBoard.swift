@@ -8,10 +8,10 @@ import Synchronization
 /// or blocks.
 ///
 /// The board outlives a ``PickTable`` while the pool's backends and zones are unchanged.
-package final class TargetBoard: Sendable {
+package final class SharedTargets: Sendable {
     let layout: TierLayout
     /// The reader that event loops use, valid for the board's lifetime.
-    let reader: BoardReader
+    let reader: SharedTargetsReader
     /// A header block followed by the backend blocks, each of ``SharedTargetsBlock/size`` words.
     nonisolated(unsafe) private let words: UnsafeMutablePointer<Atomic<UInt64>>
     private let wordCount: Int
@@ -20,14 +20,14 @@ package final class TargetBoard: Sendable {
     /// A board without targets: picks follow the node's own counts and ``PickTable/Backend/maxConnections``.
     init(_ layout: TierLayout) {
         self.layout = layout
-        wordCount = BoardBlock.size * (1 + layout.vectorCount)
+        wordCount = SharedTargetsBlock.size * (1 + layout.vectorCount)
         // Two cache lines a block.
         let memory = UnsafeMutableRawPointer.allocate(byteCount: wordCount * 8, alignment: 64)
         words = memory.bindMemory(to: Atomic<UInt64>.self, capacity: wordCount)
         for number in 0..<wordCount { (words + number).initialize(to: Atomic(0)) }
         positions = .allocate(capacity: max(1, layout.positions.count))
         for (index, position) in layout.positions.enumerated() { positions[index] = Int32(position) }
-        reader = BoardReader(words: words, positions: positions)
+        reader = SharedTargetsReader(words: words, positions: positions)
         for number in 0..<layout.vectorCount {
             reader.block(number).writeReciprocals(SIMD8(repeating: .infinity))
             reader.block(number).writeLimits(SIMD8(repeating: .max))
@@ -43,7 +43,7 @@ package final class TargetBoard: Sendable {
     package var count: Int { layout.positions.count }
 
     /// The values for one group of eight backends.
-    func block(_ number: Int) -> BoardBlock { reader.block(number) }
+    func block(_ number: Int) -> SharedTargetsBlock { reader.block(number) }
 
     /// Sets whether picks follow the targets, and the number of nodes among which ties are drawn.
     func write(isCoordinated: Bool, nodeCount: Int) {
@@ -68,7 +68,7 @@ package final class TargetBoard: Sendable {
 ///
 /// It holds only pointers, so picks do not touch a reference count that all event loops share. The ``PickTable`` keeps
 /// the board alive.
-struct BoardReader: @unchecked Sendable {
+struct SharedTargetsReader: @unchecked Sendable {
     fileprivate let words: UnsafeMutablePointer<Atomic<UInt64>>
     fileprivate let positions: UnsafeMutablePointer<Int32>
 
@@ -80,8 +80,8 @@ struct BoardReader: @unchecked Sendable {
 
     /// The values for one group of eight backends.
     @inline(__always)
-    func block(_ number: Int) -> BoardBlock {
-        BoardBlock(words: words + BoardBlock.size * (1 + number))
+    func block(_ number: Int) -> SharedTargetsBlock {
+        SharedTargetsBlock(words: words + SharedTargetsBlock.size * (1 + number))
     }
 
     /// This node's in-flight limit for a backend.
@@ -100,7 +100,7 @@ struct BoardReader: @unchecked Sendable {
 /// The values for eight backends, packed two per word.
 ///
 /// Valid only for the lifetime of its ``SharedTargets``.
-struct BoardBlock: @unchecked Sendable {
+struct SharedTargetsBlock: @unchecked Sendable {
     /// The block size in words: four for each of the four vectors.
     static let size = 16
 

@@ -4,7 +4,7 @@
 /// Exponentially distributed ties would be exact but could exceed one request. Uniform ties let a low-weight backend
 /// win only half as often as it should. For uniform `u`, `u / (3 - 2u)` is accurate to a few percent and costs one
 /// division. It is monotonic, so among equal targets the order of `u` decides.
-enum TieDraw {
+enum TieBreaker {
     /// Maps a uniform value from 0 to 1 to a tie value.
     static func tie(_ even: Float) -> Float { even / (3 - 2 * even) }
 

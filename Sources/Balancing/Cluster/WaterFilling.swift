@@ -81,9 +81,9 @@ package struct WaterFilling: Sendable {
     private let node: String
     /// Effective weights, 0 for backends that take nothing.
     private var weights: [SIMD8<Float>]
-    private var holds: HoldTimes
+    private var holds: HoldTimeEstimator
     private var holdsUpdatedAt: Duration?
-    private var others: OtherMembers
+    private var others: PeerLoads
     /// The peers' estimated in-flight counts (R), as of `advancedAt`.
     private var left: [SIMD8<Float>]
     private var advancedAt: Duration = .zero
@@ -115,8 +115,8 @@ package struct WaterFilling: Sendable {
         self.node = node
         names = backends
         weights = layout.vectors(backends.map { _ in 1 })
-        holds = HoldTimes(vectorCount: layout.vectorCount)
-        others = OtherMembers(vectorCount: layout.vectorCount)
+        holds = HoldTimeEstimator(vectorCount: layout.vectorCount)
+        others = PeerLoads(vectorCount: layout.vectorCount)
         left = Array(repeating: .zero, count: layout.vectorCount)
         filled = left
         shares = left

@@ -1,7 +1,7 @@
 import Glibc
 
 /// Blocking whole-file operations.
-package enum FileBytes {
+package enum FileOperations {
     /// A system call that failed.
     package struct Failure: Error, Equatable {
         package var call: String

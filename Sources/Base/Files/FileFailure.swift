@@ -1,7 +1,7 @@
 import Glibc
 
 /// Why a file cannot be read.
-package enum FileFailure: Error, Equatable, Sendable {
+package enum FileReadError: Error, Equatable, Sendable {
     /// A system call failed with this `errno`.
     case system(CInt)
     case directory

@@ -3,7 +3,7 @@ package import Glibc
 /// The contents of a file named in the configuration or on the command line.
 ///
 /// Reading always terminates, even for a pipe without a writer, an endless device or a directory.
-package struct NamedFile: Sendable {
+package struct FileContents: Sendable {
     /// The contents; an oversized file is truncated but still exceeds the limit.
     package let bytes: [UInt8]
     package let status: stat
@@ -26,7 +26,7 @@ package struct NamedFile: Sendable {
         sizeMax: Int,
         isRegular: Bool = false,
         writerPatience: CInt = Self.writerPatience
-    ) throws(FileFailure) {
+    ) throws(FileReadError) {
         // Without O_NONBLOCK, opening a pipe would block until a process opens it for writing.
         let descriptor = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK)
         guard descriptor >= 0 else { throw .system(errno) }
@@ -49,7 +49,7 @@ package struct NamedFile: Sendable {
         _ descriptor: CInt,
         sizeMax: Int,
         writerPatience: CInt?
-    ) throws(FileFailure) -> [UInt8] {
+    ) throws(FileReadError) -> [UInt8] {
         var bytes: [UInt8] = []
         var chunk = [UInt8](repeating: 0, count: 65_536)
         // Set while EOF may mean that no writer has opened the pipe yet.

@@ -1,5 +1,5 @@
 /// Percent-encoding for names in space-separated records.
-package enum PercentText {
+package enum PercentEncoding {
     private static let digits = Array("0123456789ABCDEF".utf8)
 
     /// Encodes all characters but letters, digits and `-._:[]`; an empty name becomes a lone `%`.

@@ -10,7 +10,7 @@ package struct FastGenerator: RandomNumberGenerator, Sendable {
         // different words, so they are never all zero.
         let step: UInt64 = 0x9E37_79B9_7F4A_7C15
         self.state = (
-            Mixing.mix(seed), Mixing.mix(seed &+ step), Mixing.mix(seed &+ 2 &* step), Mixing.mix(seed &+ 3 &* step)
+            HashMixer.mix(seed), HashMixer.mix(seed &+ step), HashMixer.mix(seed &+ 2 &* step), HashMixer.mix(seed &+ 3 &* step)
         )
     }
 

@@ -1,5 +1,5 @@
 /// Hash functions that are stable across nodes and versions.
-package enum Mixing {
+package enum HashMixer {
     /// The SplitMix64 finalizer: a bijection that maps similar inputs to unrelated outputs.
     package static func mix(_ value: UInt64) -> UInt64 {
         var mixed = value &+ 0x9E37_79B9_7F4A_7C15

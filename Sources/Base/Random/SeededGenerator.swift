@@ -5,13 +5,13 @@ package struct SeededGenerator: RandomNumberGenerator, Sendable {
     private var state: UInt64
 
     package init(seed: UInt64) {
-        state = Mixing.mix(seed)
+        state = HashMixer.mix(seed)
     }
 
     /// The next 64 random bits.
     package mutating func next() -> UInt64 {
         state &+= 0x9E37_79B9_7F4A_7C15
-        return Mixing.mix(state)
+        return HashMixer.mix(state)
     }
 
     /// A random integer in `0..<bound`; a bound below 1 counts as 1.

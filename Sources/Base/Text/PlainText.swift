@@ -2,7 +2,7 @@
 ///
 /// Member names, headers, file names and errors may contain anything, so line breaks, terminal controls and
 /// bidirectional overrides become `\n`, `\u{1b}` or `\u{202e}`.
-package enum PlainText {
+package enum TextSanitizer {
     /// The suffix of truncated text.
     package static let mark = "…"
 

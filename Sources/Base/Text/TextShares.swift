@@ -1,5 +1,5 @@
 /// Divides a line's byte budget among strings that do not all fit.
-package enum TextShares {
+package enum TruncationBudget {
     /// The length to which strings must be truncated so that together they fit in `budget`.
     ///
     /// Shorter strings stay whole.

@@ -1,5 +1,5 @@
 /// A token bucket that limits the rate of events.
-package struct EventAllowance: Sendable {
+package struct EventRateLimiter: Sendable {
     private let burst: Double
     private let perSecond: Double
     private var tokens: Double

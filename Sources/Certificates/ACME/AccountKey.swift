@@ -2,9 +2,9 @@ import Base
 import Cryptography
 
 /// An ACME account's signing key and URL.
-struct AccountKey: Sendable, Equatable {
+struct ACMEAccountKey: Sendable, Equatable {
     /// The credentials for external account binding (RFC 8555 section 7.3.4).
-    struct Binding: Sendable, Equatable {
+    struct ExternalBinding: Sendable, Equatable {
         /// The key identifier provided by the CA.
         var keyID: String
         /// The key; never logged.
@@ -25,7 +25,7 @@ struct AccountKey: Sendable, Equatable {
     var url: String?
 
     /// The JWK thumbprint, which ends every key authorization (RFC 7638; RFC 8555 section 8.1).
-    var thumbprint: String { Base64.text(of: SHA256.hash(JSONText.encode(JSONWebKey(key))), as: .url) }
+    var thumbprint: String { Base64.text(of: SHA256.hash(CanonicalJSON.encode(JSONWebKey(key))), as: .url) }
 }
 
 /// A public key as JSON (RFC 7517).
@@ -44,7 +44,7 @@ struct JSONWebKey: Codable, Equatable {
 }
 
 /// Signs ACME request bodies as JWS (RFC 7515; RFC 8555 section 6.2).
-enum SignedMessage {
+enum ACMERequestSigner {
     private struct Header: Encodable {
         var alg = "ES256"
         var jwk: JSONWebKey?
@@ -71,7 +71,7 @@ enum SignedMessage {
     ///   - nonce: An unused nonce from the ACME server.
     ///   - account: The signing account.
     /// - Returns: The JWS as JSON.
-    static func bytes(_ payload: [UInt8], to url: String, nonce: String, by account: AccountKey) -> [UInt8] {
+    static func bytes(_ payload: [UInt8], to url: String, nonce: String, by account: ACMEAccountKey) -> [UInt8] {
         let jwk = account.url == nil ? JSONWebKey(account.key) : nil
         return bytes(payload, Header(jwk: jwk, kid: account.url, nonce: nonce, url: url)) {
             account.key.signature(of: $0) ?? []
@@ -79,26 +79,26 @@ enum SignedMessage {
     }
 
     /// Signs the account's public key with the key of the external account, which binds the one to the other.
-    static func binding(_ binding: AccountKey.Binding, of key: SigningKey, to url: String) -> BoundAccount {
+    static func binding(_ binding: ACMEAccountKey.ExternalBinding, of key: SigningKey, to url: String) -> ExternalAccountBindingJWS {
         let code = HMACSHA256(key: binding.key)
         let header = Header(alg: "HS256", kid: binding.keyID, url: url)
-        let parts = parts(JSONText.encode(JSONWebKey(key)), header) { code.code(of: $0) }
-        return BoundAccount(payload: parts.payload, protected: parts.protected, signature: parts.signature)
+        let parts = parts(CanonicalJSON.encode(JSONWebKey(key)), header) { code.code(of: $0) }
+        return ExternalAccountBindingJWS(payload: parts.payload, protected: parts.protected, signature: parts.signature)
     }
 
     private static func bytes(_ payload: [UInt8], _ header: Header, sign: ([UInt8]) -> [UInt8]) -> [UInt8] {
-        JSONText.encode(parts(payload, header, sign: sign))
+        CanonicalJSON.encode(parts(payload, header, sign: sign))
     }
 
     private static func parts(_ payload: [UInt8], _ header: Header, sign: ([UInt8]) -> [UInt8]) -> Message {
-        let (header, payload) = (Base64.text(of: JSONText.encode(header), as: .url), Base64.text(of: payload, as: .url))
+        let (header, payload) = (Base64.text(of: CanonicalJSON.encode(header), as: .url), Base64.text(of: payload, as: .url))
         let signature = sign(Array("\(header).\(payload)".utf8))
         return Message(payload: payload, protected: header, signature: Base64.text(of: signature, as: .url))
     }
 }
 
 /// The value of `externalAccountBinding`.
-struct BoundAccount: Encodable {
+struct ExternalAccountBindingJWS: Encodable {
     var payload: String
     var protected: String
     var signature: String

@@ -3,7 +3,7 @@ import NIOCore
 import NIOPosix
 
 /// Sends the requests of ``OrderMachine`` to an ACME server over HTTPS.
-struct AuthorityClient: Sendable {
+struct ACMEClient: Sendable {
     /// The maximum response size in bytes.
     ///
     /// A certificate chain needs a few thousand.
@@ -17,11 +17,11 @@ struct AuthorityClient: Sendable {
     /// Sends a request.
     ///
     /// - Returns: The response, and its `Date` header in Unix seconds if present.
-    func send(_ request: OrderMachine.Request) async throws(HTTPClient.Failure) -> (
-        answer: OrderMachine.Answer, time: Int?
+    func send(_ request: ACMEOrderMachine.Request) async throws(HTTPClient.Failure) -> (
+        answer: ACMEOrderMachine.Response, time: Int?
     ) {
         // Require HTTPS for URLs supplied by the server too, to keep requests and responses confidential.
-        guard let address = WebAddress(request.url), address.isSecure else {
+        guard let address = HTTPURL(request.url), address.isSecure else {
             throw HTTPClient.Failure(text: "ACME server URL \(request.url.prefix(200)) is not an https URL")
         }
         let answer = try await self.client.send(
@@ -38,7 +38,7 @@ struct AuthorityClient: Sendable {
         )
         let time = answer["date"].flatMap { Timestamp.http($0) }
         return (
-            OrderMachine.Answer(
+            ACMEOrderMachine.Response(
                 status: answer.status,
                 body: answer.body,
                 nonce: answer["replay-nonce"],
@@ -64,8 +64,8 @@ struct AuthorityClient: Sendable {
     }
 
     /// Resolves a possibly relative URL against the request URL.
-    private static func whole(_ url: String, from address: WebAddress) -> String {
-        guard WebAddress(url) == nil, let whole = address.resolving(url) else { return url }
+    private static func whole(_ url: String, from address: HTTPURL) -> String {
+        guard HTTPURL(url) == nil, let whole = address.resolving(url) else { return url }
         return "\(whole.isSecure ? "https" : "http")://\(whole.hostField)\(whole.target)"
     }
 
@@ -87,7 +87,7 @@ struct AuthorityClient: Sendable {
         else {
             return (nil, nil, Self.inquiryPause)
         }
-        guard let place = JSONText.decode(Directory.self, from: answer.body)?.renewalInfo,
+        guard let place = CanonicalJSON.decode(ACMEDirectory.self, from: answer.body)?.renewalInfo,
             case let url = place + (place.hasSuffix("/") ? "" : "/") + certificate.identifier,
             let (advice, _) = try? await self.send(.init(method: .get, url: url)), advice.status == 200
         else { return (nil, time, Self.inquiryPause) }
@@ -96,43 +96,43 @@ struct AuthorityClient: Sendable {
 }
 
 /// The settings of the configured ACME server and the HTTP client for it.
-struct AuthorityAccess: Sendable {
+struct ACMEServerContext: Sendable {
     /// The delay before retrying after the client could not be created.
     private static let pause = Duration.seconds(60)
 
     let settings: OrderSettings
     /// The HTTP client, or the error that prevented its creation.
-    let client: Result<HTTPClient, OrderMachine.Failure>
+    let client: Result<HTTPClient, ACMEOrderMachine.Failure>
     private let madeAt = ContinuousClock.now
 
     /// Returns the context for a configuration, reusing `current` if its settings, files and client are still valid.
     ///
     /// Runs on the thread pool, since it reads files.
     static func find(
-        _ section: Certificates,
-        after present: AuthorityAccess?,
+        _ section: ACMESettings,
+        after present: ACMEServerContext?,
         on eventLoop: any EventLoop
-    ) async -> AuthorityAccess? {
+    ) async -> ACMEServerContext? {
         try? await NIOThreadPool.singleton.runIfActive {
             if let present, present.serves(section) { return present }
-            return AuthorityAccess(section, eventLoop)
+            return ACMEServerContext(section, eventLoop)
         }
     }
 
-    private init(_ section: Certificates, _ eventLoop: any EventLoop) {
+    private init(_ section: ACMESettings, _ eventLoop: any EventLoop) {
         self.settings = OrderSettings(section)
         do {
             self.client = .success(try HTTPClient(trusting: section.authority.authorities, eventLoop: eventLoop))
         } catch {
             let text = "cannot create the ACME client: \(error)"
-            self.client = .failure(OrderMachine.Failure(text: text, isTemporary: true))
+            self.client = .failure(ACMEOrderMachine.Failure(text: text, isTemporary: true))
         }
     }
 
     /// Why the client could not be created, or nil if it exists.
     var trouble: String? { if case .failure(let failure) = self.client { failure.text } else { nil } }
 
-    private func serves(_ section: Certificates) -> Bool {
+    private func serves(_ section: ACMESettings) -> Bool {
         self.settings.isCurrent(section)
             && (self.trouble == nil || ContinuousClock.now < self.madeAt + Self.pause)
     }

@@ -1,7 +1,7 @@
 // ACME's JSON objects (RFC 8555 section 7.1; RFC 7807; RFC 9773), reduced to the members that Apus uses.
 
 /// The ACME directory, which lists the server's endpoint URLs.
-struct Directory: Decodable, Sendable, Equatable {
+struct ACMEDirectory: Decodable, Sendable, Equatable {
     var newNonce: String
     var newAccount: String
     var newOrder: String
@@ -19,7 +19,7 @@ struct Directory: Decodable, Sendable, Equatable {
     }
 }
 
-struct AuthorityAccount: Decodable, Sendable, Equatable {
+struct ACMEAccount: Decodable, Sendable, Equatable {
     /// `valid`, `deactivated` or `revoked`.
     ///
     /// Some servers omit it.
@@ -36,7 +36,7 @@ struct AuthorityAccount: Decodable, Sendable, Equatable {
 /// An ACME order object.
 ///
 /// A member is optional if a server may omit it in any state.
-struct AuthorityOrder: Decodable, Sendable, Equatable {
+struct ACMEOrder: Decodable, Sendable, Equatable {
     enum Status: String, Decodable, Sendable {
         case pending = "pending"
         case ready = "ready"
@@ -52,13 +52,13 @@ struct AuthorityOrder: Decodable, Sendable, Equatable {
     var authorizations: [String]?
     var finalize: String?
     var certificate: String?
-    var error: AuthorityProblem?
+    var error: ACMEProblem?
 
     private enum CodingKeys: String, CodingKey { case status, expires, authorizations, finalize, certificate, error }
 }
 
 /// The account's authorization for a name, with the challenges that prove control over the name.
-struct Authorization: Decodable, Sendable, Equatable {
+struct ACMEAuthorization: Decodable, Sendable, Equatable {
     enum Status: String, Decodable, Sendable {
         case pending = "pending"
         case valid = "valid"
@@ -79,7 +79,7 @@ struct Authorization: Decodable, Sendable, Equatable {
         var url: String
         var status: String?
         var token: String?
-        var error: AuthorityProblem?
+        var error: ACMEProblem?
 
         private enum CodingKeys: String, CodingKey { case type, url, status, token, error }
     }
@@ -91,15 +91,15 @@ struct Authorization: Decodable, Sendable, Equatable {
     private enum CodingKeys: String, CodingKey { case identifier, status, challenges }
 
     /// Why a challenge failed, if the server says.
-    var error: AuthorityProblem? { challenges?.lazy.compactMap(\.error).first }
+    var error: ACMEProblem? { challenges?.lazy.compactMap(\.error).first }
 }
 
 /// The problem document of an ACME error response (RFC 7807; RFC 8555 section 6.7).
-struct AuthorityProblem: Decodable, Sendable, Equatable {
+struct ACMEProblem: Decodable, Sendable, Equatable {
     /// The error for one of several identifiers.
-    struct Part: Decodable, Sendable, Equatable {
+    struct Subproblem: Decodable, Sendable, Equatable {
         var detail: String?
-        var identifier: Authorization.Identifier?
+        var identifier: ACMEAuthorization.Identifier?
 
         private enum CodingKeys: String, CodingKey { case detail, identifier }
 
@@ -114,13 +114,13 @@ struct AuthorityProblem: Decodable, Sendable, Equatable {
     var detail: String?
     /// The URL of a page where the operator must take action.
     var instance: String?
-    var subproblems: [Part]?
+    var subproblems: [Subproblem]?
 
     private enum CodingKeys: String, CodingKey { case type, detail, instance, subproblems }
 
     /// Parses an error response body; returns nil if it is not a problem document, such as a proxy's error page.
     static func read(_ body: [UInt8]) -> Self? {
-        guard let problem = JSONText.decode(Self.self, from: body), problem.type != nil || problem.detail != nil else {
+        guard let problem = CanonicalJSON.decode(Self.self, from: body), problem.type != nil || problem.detail != nil else {
             return nil
         }
         return problem
@@ -176,7 +176,7 @@ struct RenewalWindow: Sendable, Equatable {
 
     /// Parses a renewal information response; returns nil if it is invalid.
     init?(_ body: [UInt8]) {
-        guard let message = JSONText.decode(Message.self, from: body),
+        guard let message = CanonicalJSON.decode(Message.self, from: body),
             let start = Timestamp.internet(message.suggestedWindow.start),
             let end = Timestamp.internet(message.suggestedWindow.end), start <= end
         else { return nil }

@@ -1,7 +1,7 @@
 import FoundationEssentials
 
 /// JSON in a canonical form, since thumbprints and records are hashes of it.
-enum JSONText {
+enum CanonicalJSON {
     /// Encodes a value, with its keys sorted and without white space.
     static func encode(_ value: some Encodable) -> [UInt8] {
         let encoder = JSONEncoder()

@@ -1,18 +1,18 @@
 import Cryptography
 
-extension OrderMachine {
+extension ACMEOrderMachine {
     /// Handles a request that got no response.
     mutating func unanswered(_ reason: String) -> Step {
         again(after: nil, reason: reason)
     }
 
     /// Handles the response to the pending request.
-    mutating func received(_ answer: Answer) -> Step {
+    mutating func received(_ answer: Response) -> Step {
         if let fresh = answer.nonce, !fresh.isEmpty { nonce = fresh }
         guard (200..<300).contains(answer.status) else { return refused(answer) }
         switch question {
         case .directory:
-            directory = JSONText.decode(Directory.self, from: answer.body)
+            directory = CanonicalJSON.decode(ACMEDirectory.self, from: answer.body)
             return directory == nil ? senseless(answer) : proceed()
         case .nonce:
             return nonce == nil ? again(after: answer.retryAfter, reason: "ACME server sent no nonce") : proceed()
@@ -24,11 +24,11 @@ extension OrderMachine {
     }
 
     /// Handles the response to a signed request; returns nil if it is invalid.
-    private mutating func use(_ answer: Answer) -> Step? {
+    private mutating func use(_ answer: Response) -> Step? {
         switch stage {
         case .account:
             guard let url = answer.location else { return nil }
-            let state = JSONText.decode(AuthorityAccount.self, from: answer.body)
+            let state = CanonicalJSON.decode(ACMEAccount.self, from: answer.body)
             if let state, state.isClosed {
                 return failAccount("ACME account is \(state.status ?? "closed")")
             }
@@ -44,17 +44,17 @@ extension OrderMachine {
             stage = stageWithAccount
             return proceed()
         case .order, .look, .prove, .finalize:
-            guard let state = JSONText.decode(AuthorityOrder.self, from: answer.body) else { return nil }
+            guard let state = CanonicalJSON.decode(ACMEOrder.self, from: answer.body) else { return nil }
             if case .order = stage {
                 guard let url = answer.location else { return nil }
                 order = url
             }
             return follow(state, answer)
         case .authorizations(let urls):
-            guard let state = JSONText.decode(Authorization.self, from: answer.body) else { return nil }
+            guard let state = CanonicalJSON.decode(ACMEAuthorization.self, from: answer.body) else { return nil }
             return follow(state, rest: Array(urls.dropFirst()))
         case .reasons(let urls, let text):
-            let problem = JSONText.decode(Authorization.self, from: answer.body)?.error
+            let problem = CanonicalJSON.decode(ACMEAuthorization.self, from: answer.body)?.error
             return explain(problem, rest: Array(urls.dropFirst()), otherwise: text)
         case .tell(let urls):
             stage = urls.count > 1 ? .tell(Array(urls.dropFirst())) : .look
@@ -74,13 +74,13 @@ extension OrderMachine {
     ///
     /// Otherwise tries the next alternate, and finally uses the default.
     private mutating func choose(_ chain: [UInt8], from others: [String]) -> Step {
-        if goal?.chain == nil || CertificateFacts.chainEnd(of: chain) == goal?.chain { return .issued(chain) }
+        if goal?.chain == nil || CertificateMetadata.chainEnd(of: chain) == goal?.chain { return .issued(chain) }
         guard !others.isEmpty else { return .issued(usualChain) }
         stage = .alternates(others)
         return proceed()
     }
 
-    private mutating func follow(_ state: AuthorityOrder, _ answer: Answer) -> Step? {
+    private mutating func follow(_ state: ACMEOrder, _ answer: Response) -> Step? {
         if let error = state.error { remark = error.text }
         switch state.status {
         case .ready:
@@ -122,14 +122,14 @@ extension OrderMachine {
     }
 
     /// Fails with the first error in an invalid order's authorizations, or with `text` if there is none.
-    private mutating func explain(_ problem: AuthorityProblem?, rest: [String], otherwise text: String) -> Step {
+    private mutating func explain(_ problem: ACMEProblem?, rest: [String], otherwise text: String) -> Step {
         if let problem { return refute(problem) }
         guard !rest.isEmpty else { return fail(text) }
         stage = .reasons(rest, otherwise: text)
         return proceed()
     }
 
-    private mutating func follow(_ state: Authorization, rest: [String]) -> Step? {
+    private mutating func follow(_ state: ACMEAuthorization, rest: [String]) -> Step? {
         switch state.status {
         case .valid:
             break
@@ -142,7 +142,7 @@ extension OrderMachine {
             switch challenge.status {
             case "pending" where !areProofsTold:
                 let text = "\(token).\(account.thumbprint)"
-                let proof = Proof(name: state.identifier.value, token: token, authorization: text, challenge: way)
+                let proof = ChallengeResponse(name: state.identifier.value, token: token, authorization: text, challenge: way)
                 proofs.append((proof, challenge.url))
             // Some servers validate a challenge again only on request.
             case "pending":
@@ -150,7 +150,7 @@ extension OrderMachine {
                     guard goal?.otherChallenge == nil else { return refute(error) }
                     return .failed(Failure(text: error.text, isTemporary: true))
                 }
-            case "invalid": return refute(challenge.error ?? AuthorityProblem())
+            case "invalid": return refute(challenge.error ?? ACMEProblem())
             default: break
             }
         case .invalid, .deactivated, .expired, .revoked:
@@ -166,13 +166,13 @@ extension OrderMachine {
     }
 }
 
-extension OrderMachine {
+extension ACMEOrderMachine {
     /// Chooses the challenge already in progress, or else the most preferred type that the server offers.
     ///
     /// Not every type is offered for every identifier: HashiCorp Vault validates IP addresses only on port 80.
     private mutating func choose(
-        among challenges: [Authorization.Challenge]
-    ) -> (way: Challenge, challenge: Authorization.Challenge)? {
+        among challenges: [ACMEAuthorization.Challenge]
+    ) -> (way: ChallengeType, challenge: ACMEAuthorization.Challenge)? {
         for challenge in challenges {
             if let begun = proofs.first(where: { $0.url == challenge.url }) {
                 return (begun.proof.challenge, challenge)
@@ -195,10 +195,10 @@ extension OrderMachine {
 
 // MARK: Error responses
 
-extension OrderMachine {
-    private mutating func refused(_ answer: Answer) -> Step {
-        let problem = AuthorityProblem.read(answer.body)
-        let reason = problem?.text ?? "status \(answer.status), \(AuthorityProblem.words(of: answer.body))"
+extension ACMEOrderMachine {
+    private mutating func refused(_ answer: Response) -> Step {
+        let problem = ACMEProblem.read(answer.body)
+        let reason = problem?.text ?? "status \(answer.status), \(ACMEProblem.words(of: answer.body))"
         if stage == .contact, question == .signed, !["badNonce", "accountDoesNotExist"].contains(problem?.kind ?? "") {
             return leaveEmail(reason)
         }
@@ -216,7 +216,7 @@ extension OrderMachine {
     }
 
     /// Recovers from an ACME error if possible, and otherwise returns nil.
-    private mutating func correct(_ problem: AuthorityProblem?, _ answer: Answer) -> Step? {
+    private mutating func correct(_ problem: ACMEProblem?, _ answer: Response) -> Step? {
         guard let problem, question == .signed else { return nil }
         switch problem.kind {
         case "badNonce":
@@ -251,8 +251,8 @@ extension OrderMachine {
     }
 
     /// Retries after an invalid response, such as a proxy's error page.
-    private mutating func senseless(_ answer: Answer) -> Step {
-        let words = AuthorityProblem.words(of: answer.body)
+    private mutating func senseless(_ answer: Response) -> Step {
+        let words = ACMEProblem.words(of: answer.body)
         let text = "invalid ACME response (status \(answer.status))\(words.isEmpty ? "" : ": \(words)")"
         return again(after: answer.retryAfter, reason: text)
     }
@@ -297,7 +297,7 @@ extension OrderMachine {
     /// Handles a failed challenge.
     ///
     /// If the CA did not find the response, places a new order with the fallback challenge type.
-    private mutating func refute(_ problem: AuthorityProblem) -> Step {
+    private mutating func refute(_ problem: ACMEProblem) -> Step {
         let isElsewhere = ["connection", "incorrectResponse", "tls", "unauthorized"].contains(problem.kind)
         guard let goal, let other = goal.otherChallenge, isElsewhere, finalizations == 0 else {
             return fail(problem.text)
@@ -332,7 +332,7 @@ extension OrderMachine {
     }
 
     /// Polls the order again after `Retry-After`, or else with exponential backoff.
-    private mutating func wait(_ answer: Answer) -> Step {
+    private mutating func wait(_ answer: Response) -> Step {
         looks += 1
         let own = min(Duration.seconds(5), .milliseconds(200) * (1 << min(looks, 5)))
         return .wait(min(max(answer.retryAfter ?? own, own / 5), .seconds(60)))

@@ -4,7 +4,7 @@ import Cryptography
 /// A sans-I/O state machine that registers an ACME account and optionally orders a certificate (RFC 8555).
 ///
 /// It consumes responses and returns the next step. Only one request is pending at a time.
-struct OrderMachine: Sendable {
+struct ACMEOrderMachine: Sendable {
     /// A request to send.
     ///
     /// Report the result with ``received(_:)`` or ``requestFailed(_:)``.
@@ -19,7 +19,7 @@ struct OrderMachine: Sendable {
     }
 
     /// The parts of an HTTP response that ACME uses.
-    struct Answer: Sendable {
+    struct Response: Sendable {
         var status: Int
         var body: [UInt8] = []
         /// `Replay-Nonce`.
@@ -33,7 +33,7 @@ struct OrderMachine: Sendable {
     }
 
     /// The ACME challenge types, which prove control of a name.
-    enum Challenge: String, Sendable, Codable {
+    enum ChallengeType: String, Sendable, Codable {
         /// An HTTP response on port 80.
         case http = "http-01"
         /// A special certificate on port 443 (RFC 8737).
@@ -43,7 +43,7 @@ struct OrderMachine: Sendable {
     }
 
     /// The response to a challenge, which proves control over a name.
-    struct Proof: Sendable, Equatable {
+    struct ChallengeResponse: Sendable, Equatable {
         /// The name, without the `*.` of a wildcard.
         var name: String
         /// The challenge token.
@@ -51,7 +51,7 @@ struct OrderMachine: Sendable {
         /// The key authorization that the CA expects.
         var authorization: String
         /// The challenge type.
-        var challenge = Challenge.http
+        var challenge = ChallengeType.http
         /// The text of the TXT record `_acme-challenge.NAME`.
         var record: String { Base64.text(of: SHA256.hash(Array(authorization.utf8)), as: .url) }
         /// The key under which members share the response: the type and name for TLS-ALPN-01, otherwise the token.
@@ -59,7 +59,7 @@ struct OrderMachine: Sendable {
     }
 
     /// The certificate to order.
-    struct Goal: Sendable {
+    struct OrderRequest: Sendable {
         /// The DNS names, which may begin with `*.`, and IP addresses.
         var names: [String]
         /// The certificate signing request in DER.
@@ -71,9 +71,9 @@ struct OrderMachine: Sendable {
         /// CAs may have higher rate limits for renewals.
         var replaces: String?
         /// The preferred challenge type.
-        var challenge: Challenge
+        var challenge: ChallengeType
         /// The challenge type to try if the CA cannot find the first response.
-        var otherChallenge: Challenge?
+        var otherChallenge: ChallengeType?
         /// The ACME certificate profile, or nil for the CA's default.
         var profile: String?
         /// The common name of the preferred chain's root CA, or nil for any.
@@ -86,7 +86,7 @@ struct OrderMachine: Sendable {
         /// Wait, then call ``OrderMachine/resume()``.
         case wait(Duration)
         /// Publish these challenge responses, then call ``OrderMachine/resume()``.
-        case prove([Proof])
+        case prove([ChallengeResponse])
         /// Finished: the account exists and no certificate was requested.
         case registered
         /// Finished with this PEM certificate chain.
@@ -132,7 +132,7 @@ struct OrderMachine: Sendable {
         case alternates([String])
     }
 
-    enum Question: Sendable { case directory, nonce, signed }
+    enum RequestKind: Sendable { case directory, nonce, signed }
 
     /// The number of consecutive failed requests that ends an attempt.
     static let triesMax = 4
@@ -146,7 +146,7 @@ struct OrderMachine: Sendable {
     static let finalizationsMax = 10
 
     /// The account, whose ``AccountKey/url`` is set once it is known.
-    var account: AccountKey
+    var account: ACMEAccountKey
     /// The order's URL; nil before it is placed and after a permanent failure.
     var order: String?
     let directoryURL: String
@@ -157,11 +157,11 @@ struct OrderMachine: Sendable {
     ///
     /// The order continues regardless.
     var emailProblem: String?
-    let binding: AccountKey.Binding?
-    var goal: Goal?
+    let binding: ACMEAccountKey.ExternalBinding?
+    var goal: OrderRequest?
     var stage: Stage
-    var question = Question.directory
-    var directory: Directory?
+    var question = RequestKind.directory
+    var directory: ACMEDirectory?
     var nonce: String?
     /// The number of consecutive failed requests.
     var tries = 0
@@ -179,7 +179,7 @@ struct OrderMachine: Sendable {
     var closedAccount: String?
     /// Whether this machine created the account.
     var isAccountNew = false
-    var proofs: [(proof: Proof, url: String)] = []
+    var proofs: [(proof: ChallengeResponse, url: String)] = []
     /// Whether the server was asked to validate the challenges.
     var areProofsTold = false
 
@@ -196,11 +196,11 @@ struct OrderMachine: Sendable {
     ///   - goal: The certificate to order, or nil to only register.
     init(
         directory: String,
-        account: AccountKey,
+        account: ACMEAccountKey,
         email: String? = nil,
         knownEmail: String? = nil,
-        binding: AccountKey.Binding? = nil,
-        goal: Goal?
+        binding: ACMEAccountKey.ExternalBinding? = nil,
+        goal: OrderRequest?
     ) {
         self.directoryURL = directory
         self.account = account
@@ -248,20 +248,20 @@ struct OrderMachine: Sendable {
         question = .signed
         let (url, payload) = message(directory)
         return .send(
-            Request(method: .post, url: url, body: SignedMessage.bytes(payload, to: url, nonce: nonce, by: account))
+            Request(method: .post, url: url, body: ACMERequestSigner.bytes(payload, to: url, nonce: nonce, by: account))
         )
     }
 
     /// The URL and the payload of the next signed request.
-    private func message(_ directory: Directory) -> (url: String, payload: [UInt8]) {
+    private func message(_ directory: ACMEDirectory) -> (url: String, payload: [UInt8]) {
         switch stage {
-        case .account: (directory.newAccount, JSONText.encode(newAccount(directory)))
-        case .contact: (account.url ?? directory.newAccount, JSONText.encode(["contact": contact ?? []]))
-        case .order: (directory.newOrder, JSONText.encode(newOrder(directory)))
+        case .account: (directory.newAccount, CanonicalJSON.encode(newAccount(directory)))
+        case .contact: (account.url ?? directory.newAccount, CanonicalJSON.encode(["contact": contact ?? []]))
+        case .order: (directory.newOrder, CanonicalJSON.encode(newOrder(directory)))
         case .look, .prove: (order ?? directory.newOrder, [])
         case .authorizations(let urls), .reasons(let urls, _), .alternates(let urls): (urls.first ?? "", [])
         case .tell(let urls): (urls.first ?? "", Array("{}".utf8))
-        case .finalize(let url): (url, JSONText.encode(["csr": Base64.text(of: goal?.request ?? [], as: .url)]))
+        case .finalize(let url): (url, CanonicalJSON.encode(["csr": Base64.text(of: goal?.request ?? [], as: .url)]))
         case .fetch(let url): (url, [])
         }
     }
@@ -271,15 +271,15 @@ struct OrderMachine: Sendable {
     private struct NewAccount: Encodable {
         var termsOfServiceAgreed = true
         var contact: [String]?
-        var externalAccountBinding: BoundAccount?
+        var externalAccountBinding: ExternalAccountBindingJWS?
 
         private enum CodingKeys: String, CodingKey { case termsOfServiceAgreed, contact, externalAccountBinding }
     }
 
-    private func newAccount(_ directory: Directory) -> NewAccount {
+    private func newAccount(_ directory: ACMEDirectory) -> NewAccount {
         NewAccount(
             contact: contact,
-            externalAccountBinding: binding.map { SignedMessage.binding($0, of: account.key, to: directory.newAccount) }
+            externalAccountBinding: binding.map { ACMERequestSigner.binding($0, of: account.key, to: directory.newAccount) }
         )
     }
 
@@ -298,7 +298,7 @@ struct OrderMachine: Sendable {
         private enum CodingKeys: String, CodingKey { case identifiers, profile, replaces }
     }
 
-    private func newOrder(_ directory: Directory) -> NewOrder {
+    private func newOrder(_ directory: ACMEDirectory) -> NewOrder {
         NewOrder(
             identifiers: (goal?.names ?? []).map {
                 .init(type: IPAddress($0) == nil ? "dns" : "ip", value: $0)

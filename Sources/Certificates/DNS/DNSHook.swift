@@ -15,7 +15,7 @@ enum DNSHook {
     /// Runs a hook for a challenge's TXT record; blocks.
     ///
     /// - Returns: An error message, or nil on success.
-    static func run(_ program: String, _ action: String, _ proof: OrderMachine.Proof) -> String? {
+    static func run(_ program: String, _ action: String, _ proof: ACMEOrderMachine.ChallengeResponse) -> String? {
         let arguments = [program, action, "_acme-challenge.\(proof.name).", proof.record]
         let variables = [
             "CERTBOT_DOMAIN=\(proof.name)", "CERTBOT_VALIDATION=\(proof.record)", "CERTBOT_TOKEN=\(proof.token)",
@@ -88,7 +88,7 @@ enum DNSHook {
 
     /// The node's environment variables without those from systemd.
     private static var variables: [String] {
-        let bytes = (try? NamedFile(path: "/proc/self/environ", sizeMax: 1 << 20).bytes) ?? []
+        let bytes = (try? FileContents(path: "/proc/self/environ", sizeMax: 1 << 20).bytes) ?? []
         return bytes.split(separator: 0).map { String(decoding: $0, as: UTF8.self) }.filter { variable in
             !self.ownVariables.contains { variable.hasPrefix($0) }
         }

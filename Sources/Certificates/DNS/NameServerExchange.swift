@@ -3,7 +3,7 @@ import Glibc
 import NIOCore
 
 /// A blocking DNS client that sends one message over TCP and reads the response.
-enum NameServerExchange {
+enum DNSUpdateClient {
     /// Why no response was received.
     struct Failure: Error {
         /// The system's error message.

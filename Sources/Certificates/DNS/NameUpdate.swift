@@ -2,7 +2,7 @@ import Base
 import Cryptography
 
 /// A dynamic DNS update (RFC 2136) that adds or removes a TXT record, signed with TSIG (RFC 8945).
-struct NameUpdate: Sendable {
+struct DNSUpdate: Sendable {
     /// A TSIG key for HMAC-SHA256.
     struct Key: Sendable {
         var name: String
@@ -20,7 +20,7 @@ struct NameUpdate: Sendable {
     }
 
     /// A server's response to an update.
-    enum Answer: Sendable, Equatable {
+    enum Response: Sendable, Equatable {
         case done
         /// The server does not have this zone; the record may belong to another one of ``NameUpdate/zones``.
         case otherZone
@@ -88,7 +88,7 @@ struct NameUpdate: Sendable {
     }
 
     /// Reads a response; nil when it belongs to another message.
-    static func answer(_ bytes: [UInt8], id: UInt16) -> Answer? {
+    static func answer(_ bytes: [UInt8], id: UInt16) -> Response? {
         guard bytes.count >= 12, Array(bytes[..<2]) == number(Int(id), 2), bytes[2] & 0x80 != 0 else { return nil }
         switch Int(bytes[3] & 15) {
         case 0: return .done

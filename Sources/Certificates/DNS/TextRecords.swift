@@ -3,25 +3,25 @@ import Base
 import NIOPosix
 
 /// Creates and deletes the TXT records of DNS-01 challenges.
-struct TextRecords: Sendable {
+struct DNSChallengeProvider: Sendable {
     /// The maximum length of a CNAME chain.
     private static let aliasesMax = 8
 
-    let dns: Certificates.DNS
+    let dns: ACMESettings.DNS
     /// Resolves a name's CNAME target, or returns nil if it has none.
     let alias: @Sendable (String) async -> String?
 
     /// Creates the records, which take some time to propagate.
-    func present(_ proofs: [OrderMachine.Proof]) async throws(OrderMachine.Failure) {
+    func present(_ proofs: [ACMEOrderMachine.ChallengeResponse]) async throws(ACMEOrderMachine.Failure) {
         for proof in proofs { try await self.change(proof, isRemoval: false) }
     }
 
     /// Deletes the records, ignoring failures.
-    func cleanUp(_ proofs: [OrderMachine.Proof]) async {
+    func cleanUp(_ proofs: [ACMEOrderMachine.ChallengeResponse]) async {
         for proof in proofs { try? await self.change(proof, isRemoval: true) }
     }
 
-    private func change(_ proof: OrderMachine.Proof, isRemoval: Bool) async throws(OrderMachine.Failure) {
+    private func change(_ proof: ACMEOrderMachine.ChallengeResponse, isRemoval: Bool) async throws(ACMEOrderMachine.Failure) {
         let means = self.dns.means
         // Hook programs follow CNAMEs themselves.
         let place = if case .server = means { await self.place(of: proof) } else { "" }
@@ -33,11 +33,11 @@ struct TextRecords: Sendable {
                 Self.update(server, .init(name: place, text: proof.record, isRemoval: isRemoval))
             }
         }
-        if let trouble { throw OrderMachine.Failure(text: trouble, isTemporary: true) }
+        if let trouble { throw ACMEOrderMachine.Failure(text: trouble, isTemporary: true) }
     }
 
     /// Returns the name at which the CA will find the record after following CNAMEs, possibly in another zone.
-    func place(of proof: OrderMachine.Proof) async -> String {
+    func place(of proof: ACMEOrderMachine.ChallengeResponse) async -> String {
         var place = "_acme-challenge.\(proof.name)"
         for _ in 0..<Self.aliasesMax {
             guard let next = await self.alias(place) else { break }
@@ -49,21 +49,21 @@ struct TextRecords: Sendable {
     /// Sends a dynamic update to a name server; blocks.
     ///
     /// - Returns: An error message, or nil on success.
-    private static func update(_ server: Certificates.DNS.Server, _ update: NameUpdate) -> String? {
+    private static func update(_ server: ACMESettings.DNS.Server, _ update: DNSUpdate) -> String? {
         let title = "the name server \(server.address.text)"
-        guard let bytes = try? NamedFile(path: server.keyFile, sizeMax: 64 << 10).bytes,
-            let key = NameUpdate.Key(name: server.keyName, text: bytes)
+        guard let bytes = try? FileContents(path: server.keyFile, sizeMax: 64 << 10).bytes,
+            let key = DNSUpdate.Key(name: server.keyName, text: bytes)
         else { return "\(server.keyFile) does not contain a base64 key" }
         let now = time(nil)
         var refusal: Int?
         for zone in update.zones {
             let id = UInt16.random(in: .min ... .max)
-            do throws(NameServerExchange.Failure) {
-                let answer = try NameServerExchange.ask(
+            do throws(DNSUpdateClient.Failure) {
+                let answer = try DNSUpdateClient.ask(
                     server.address,
                     update.message(zone: zone, key: key, id: id, now: now)
                 )
-                switch NameUpdate.answer(answer, id: id) {
+                switch DNSUpdate.answer(answer, id: id) {
                 case .done: return nil
                 case .otherZone: continue
                 case .badSignature(let code): return "\(title) \(Self.fault(code, of: server))"
@@ -81,7 +81,7 @@ struct TextRecords: Sendable {
     }
 
     /// Describes a TSIG error code for operators.
-    private static func fault(_ code: Int, of server: Certificates.DNS.Server) -> String {
+    private static func fault(_ code: Int, of server: ACMESettings.DNS.Server) -> String {
         switch code {
         case 16: "has a key \(server.keyName) that differs from \(server.keyFile)"
         case 17: "has no key \(server.keyName) for HMAC-SHA256"

@@ -4,7 +4,7 @@ import NIOCore
 import NIOSSL
 
 /// Why a connection attempt or its TLS handshake failed.
-package enum ConnectFault: String {
+package enum ConnectErrorKind: String {
     case timeout = "connect timeout"
     case unreachable = "backend unreachable"
     case exhausted = "resources exhausted"

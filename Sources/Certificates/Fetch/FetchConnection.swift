@@ -4,13 +4,13 @@ import NIOSSL
 /// A pending ``HTTPClient`` request.
 ///
 /// Confined to its event loop.
-final class FetchExchange: @unchecked Sendable {
+final class HTTPClientExchange: @unchecked Sendable {
     let request: HTTPClient.Request
-    private var promise: EventLoopPromise<HTTPClient.Answer>?
+    private var promise: EventLoopPromise<HTTPClient.Response>?
     /// The connection that currently carries the request.
-    fileprivate weak var connection: FetchConnection?
+    fileprivate weak var connection: HTTPClientConnection?
 
-    init(_ request: HTTPClient.Request, _ promise: EventLoopPromise<HTTPClient.Answer>) {
+    init(_ request: HTTPClient.Request, _ promise: EventLoopPromise<HTTPClient.Response>) {
         self.request = request
         self.promise = promise
     }
@@ -20,7 +20,7 @@ final class FetchExchange: @unchecked Sendable {
     /// Completes the request once.
     ///
     /// A failure closes the connection.
-    func end(_ result: Result<HTTPClient.Answer, any Error>) {
+    func end(_ result: Result<HTTPClient.Response, any Error>) {
         let promise = self.promise
         self.promise = nil
         if case .failure = result { self.connection?.close() }
@@ -41,22 +41,22 @@ final class FetchExchange: @unchecked Sendable {
 }
 
 /// An ``HTTPClient`` connection, which carries one request at a time.
-final class FetchConnection: ChannelInboundHandler {
+final class HTTPClientConnection: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer
 
     /// Called with the connection when it can serve another request.
-    private let becameIdle: (FetchConnection) -> Void
+    private let becameIdle: (HTTPClientConnection) -> Void
     private var context: ChannelHandlerContext?
-    private var exchange: FetchExchange?
-    private var reader = FetchedAnswer(isToHead: false, contentMax: 0)
+    private var exchange: HTTPClientExchange?
+    private var reader = BufferedResponseReader(isToHead: false, contentMax: 0)
     /// Called if the connection closes before the first response byte.
     private var orElse: (() -> Void)?
     private var fault: String?
     /// Whether the connection closed without a TLS close_notify, so the response may be truncated.
     private var isCutOff = false
 
-    init(becameIdle: @escaping (FetchConnection) -> Void) {
+    init(becameIdle: @escaping (HTTPClientConnection) -> Void) {
         self.becameIdle = becameIdle
     }
 
@@ -67,7 +67,7 @@ final class FetchConnection: ChannelInboundHandler {
     /// Sends a request.
     ///
     /// `retry` is called if a reused connection closes before the first response byte. If it is nil, the request fails.
-    func ask(_ exchange: FetchExchange, orElse: (() -> Void)?) {
+    func ask(_ exchange: HTTPClientExchange, orElse: (() -> Void)?) {
         guard !exchange.isOver, let context = self.context, context.channel.isActive else {
             self.close()
             if let orElse {
@@ -80,7 +80,7 @@ final class FetchConnection: ChannelInboundHandler {
         self.exchange = exchange
         self.orElse = orElse
         exchange.connection = self
-        self.reader = FetchedAnswer(isToHead: exchange.request.method == "HEAD", contentMax: exchange.request.sizeMax)
+        self.reader = BufferedResponseReader(isToHead: exchange.request.method == "HEAD", contentMax: exchange.request.sizeMax)
         context.writeAndFlush(self.wrapOutboundOut(exchange.bytes), promise: nil)
     }
 
@@ -113,14 +113,14 @@ final class FetchConnection: ChannelInboundHandler {
         }
     }
 
-    private func use(_ progress: FetchedAnswer.Progress) {
+    private func use(_ progress: BufferedResponseReader.Progress) {
         guard progress != .incomplete, let exchange = self.exchange else { return }
         self.exchange = nil
         self.orElse = nil
         switch progress {
         case .incomplete: break
         case .complete:
-            let answer = HTTPClient.Answer(
+            let answer = HTTPClient.Response(
                 status: self.reader.status ?? 0,
                 fields: self.reader.fields,
                 body: Array(self.reader.content.readableBytesView)

@@ -3,7 +3,7 @@ import HTTPWire
 package import NIOCore
 
 /// Parses and buffers a whole response for a health check or ``HTTPClient``.
-package struct FetchedAnswer {
+package struct BufferedResponseReader {
     package enum Progress: Equatable {
         case incomplete
         case complete
@@ -18,7 +18,7 @@ package struct FetchedAnswer {
     private let contentMax: Int
     private let keepsFields: Bool
     private let parser = HeadParser()
-    private var progress = HeadProgress()
+    private var progress = HeadScanProgress()
     /// Received bytes that are not yet parsed.
     private var bytes = ByteBuffer()
     private var body: BodyReader?
@@ -79,9 +79,9 @@ package struct FetchedAnswer {
 
     package func ended() -> Progress { self.body?.endsByClosing ?? false ? .complete : .failed }
 
-    private mutating func parseHead() -> HeadOutcome {
+    private mutating func parseHead() -> HeadParseResult {
         var fields: [(name: String, value: String)] = []
-        let outcome = self.bytes.withUnsafeReadableBytes { raw -> HeadOutcome in
+        let outcome = self.bytes.withUnsafeReadableBytes { raw -> HeadParseResult in
             guard self.progress.mayBeComplete(raw, limits: Self.limits) else { return .incomplete }
             let method: Method = self.isToHead ? .head : .get
             let outcome = self.parser.parseResponse(raw, limits: Self.limits, requestMethod: method)

@@ -14,7 +14,7 @@ import NIOPosix
 package final class HTTPClient: @unchecked Sendable {
     package struct Request: Sendable {
         package var method: String
-        package var address: WebAddress
+        package var address: HTTPURL
         /// Additional request headers.
         package var fields: [(name: String, value: String)]
         package var body: [UInt8]
@@ -34,7 +34,7 @@ package final class HTTPClient: @unchecked Sendable {
         /// GET and HEAD are retryable by default.
         package init(
             method: String = "GET",
-            _ address: WebAddress,
+            _ address: HTTPURL,
             fields: [(name: String, value: String)] = [],
             body: [UInt8] = [],
             timeout: Duration = .seconds(30),
@@ -56,7 +56,7 @@ package final class HTTPClient: @unchecked Sendable {
         fileprivate static func isSafe(_ method: String) -> Bool { method == "GET" || method == "HEAD" }
     }
 
-    package struct Answer: Sendable {
+    package struct Response: Sendable {
         package var status: Int
         /// The response headers, with lowercase names.
         package var fields: [(name: String, value: String)]
@@ -92,11 +92,11 @@ package final class HTTPClient: @unchecked Sendable {
     private let eventLoop: any EventLoop
     private let tls: BackendTLS
     private let refresh: @Sendable () -> FileChange
-    private var idle: [(origin: WebAddress.Origin, connection: FetchConnection)] = []
-    private let files = NIOLockedValueBox(FilesLook())
+    private var idle: [(origin: HTTPURL.Origin, connection: HTTPClientConnection)] = []
+    private let files = NIOLockedValueBox(FileReloadState())
 
     /// The result of the last check of the certificate and key files.
-    private struct FilesLook {
+    private struct FileReloadState {
         var isUnderWay = false
         /// Why changed files cannot be used; nil while they can.
         var refusal: String?
@@ -142,7 +142,7 @@ package final class HTTPClient: @unchecked Sendable {
     /// Changed certificate and key files are reloaded first; invalid ones are ignored.
     ///
     /// - Returns: The complete response, whatever its status.
-    package func send(_ request: Request) async throws(Failure) -> Answer {
+    package func send(_ request: Request) async throws(Failure) -> Response {
         await self.lookAtFiles()
         do throws(Failure) {
             return try await self.follow(request)
@@ -179,7 +179,7 @@ package final class HTTPClient: @unchecked Sendable {
         try? await goesOn.futureResult.get()
     }
 
-    private func follow(_ request: Request) async throws(Failure) -> Answer {
+    private func follow(_ request: Request) async throws(Failure) -> Response {
         let end = ContinuousClock.now + request.timeout
         var request = request
         for _ in 0...Self.redirectMax {
@@ -191,7 +191,7 @@ package final class HTTPClient: @unchecked Sendable {
         throw Failure(text: "more than \(Self.redirectMax) redirects")
     }
 
-    private func ask(_ request: Request) async throws(Failure) -> Answer {
+    private func ask(_ request: Request) async throws(Failure) -> Response {
         do {
             return try await self.eventLoop.flatSubmit { self.begin(request) }.get()
         } catch {
@@ -199,9 +199,9 @@ package final class HTTPClient: @unchecked Sendable {
         }
     }
 
-    private func begin(_ request: Request) -> EventLoopFuture<Answer> {
-        let promise = self.eventLoop.makePromise(of: Answer.self)
-        let exchange = FetchExchange(request, promise)
+    private func begin(_ request: Request) -> EventLoopFuture<Response> {
+        let promise = self.eventLoop.makePromise(of: Response.self)
+        let exchange = HTTPClientExchange(request, promise)
         let alarm = self.eventLoop.scheduleTask(in: TimeAmount(request.timeout)) {
             exchange.end(.failure(Failure(text: "response timeout")))
         }
@@ -216,10 +216,10 @@ package final class HTTPClient: @unchecked Sendable {
         return promise.futureResult
     }
 
-    private func open(for exchange: FetchExchange) {
+    private func open(for exchange: HTTPClientExchange) {
         guard !exchange.isOver else { return }
         let address = exchange.request.address
-        let connection = FetchConnection { [weak self] connection in self?.keep(connection, to: address.origin) }
+        let connection = HTTPClientConnection { [weak self] connection in self?.keep(connection, to: address.origin) }
         let (tls, endpoint) = (address.isSecure ? self.tls : nil, address.endpoint)
         let bound = NIOLoopBound(connection, eventLoop: self.eventLoop)
         let bootstrap = ClientBootstrap(group: self.eventLoop)
@@ -243,7 +243,7 @@ package final class HTTPClient: @unchecked Sendable {
         }
     }
 
-    private func keep(_ connection: FetchConnection, to origin: WebAddress.Origin) {
+    private func keep(_ connection: HTTPClientConnection, to origin: HTTPURL.Origin) {
         guard self.idle.count < Self.idleMax else { return connection.close() }
         self.idle.append((origin, connection))
         self.eventLoop.assumeIsolated().scheduleTask(in: Self.idleTime) {
@@ -264,7 +264,7 @@ extension HTTPClient.Request {
     /// Returns the request for a redirect, or nil if the response is final.
     ///
     /// A redirect from https to http is not followed.
-    fileprivate func redirected(by answer: HTTPClient.Answer) -> Self? {
+    fileprivate func redirected(by answer: HTTPClient.Response) -> Self? {
         guard Self.isSafe(self.method), [301, 302, 303, 307, 308].contains(answer.status),
             let next = answer["location"].flatMap({ self.address.resolving($0) }),
             next.isSecure || !self.address.isSecure
@@ -288,12 +288,12 @@ extension HTTPClient.Failure {
             return
         }
         guard let several = error as? NIOConnectionError else {
-            self.init(text: ConnectFault(error).rawValue)
+            self.init(text: ConnectErrorKind(error).rawValue)
             return
         }
         let first = several.connectionErrors.first?.error
         self.init(
-            text: first.map { ConnectFault($0).rawValue }
+            text: first.map { ConnectErrorKind($0).rawValue }
                 ?? "cannot resolve \(several.host)"
         )
     }

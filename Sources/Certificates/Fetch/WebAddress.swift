@@ -1,7 +1,7 @@
 package import ApusConfiguration
 
 /// A URL for ``HTTPClient``.
-package struct WebAddress: Sendable, Hashable {
+package struct HTTPURL: Sendable, Hashable {
     /// Scheme, host and port.
     struct Origin: Sendable, Hashable {
         var isSecure: Bool
@@ -54,18 +54,18 @@ package struct WebAddress: Sendable, Hashable {
     /// Resolves a URI reference against this URL.
     ///
     /// Returns nil if the result is invalid or the origin is a Unix socket.
-    func resolving(_ reference: String) -> WebAddress? {
+    func resolving(_ reference: String) -> HTTPURL? {
         guard !self.origin.isSocket else { return nil }
         let text = String(reference.prefix { $0 != "#" })
         let scheme = self.isSecure ? "https:" : "http:"
-        if text.hasPrefix("//") { return WebAddress(scheme + text) }
+        if text.hasPrefix("//") { return HTTPURL(scheme + text) }
         let path = self.target.prefix { $0 != "?" }
         let origin = "\(scheme)//\(self.hostField)"
-        if text.hasPrefix("/") { return WebAddress(origin + text) }
-        if text.isEmpty || text.hasPrefix("?") { return WebAddress(origin + path + text) }
+        if text.hasPrefix("/") { return HTTPURL(origin + text) }
+        if text.isEmpty || text.hasPrefix("?") { return HTTPURL(origin + path + text) }
         // A colon before any slash ends a scheme.
-        if text.prefix(while: { $0 != "/" && $0 != "?" }).contains(":") { return WebAddress(text) }
-        return WebAddress(origin + path.prefix(through: path.lastIndex(of: "/") ?? path.startIndex) + text)
+        if text.prefix(while: { $0 != "/" && $0 != "?" }).contains(":") { return HTTPURL(text) }
+        return HTTPURL(origin + path.prefix(through: path.lastIndex(of: "/") ?? path.startIndex) + text)
     }
 
     /// Whether the scheme is https.

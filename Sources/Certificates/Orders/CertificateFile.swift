@@ -4,10 +4,10 @@ import Cryptography
 /// The file in which a node saves certificates, their keys and its account, readable only by the process's user.
 ///
 /// All its functions block.
-struct CertificateFile: Sendable {
-    struct Found: Sendable {
+struct CertificateStateFile: Sendable {
+    struct LoadResult: Sendable {
         /// The contents of this node's file, plus the records from other nodes' files in the directory.
-        var text = RecordText(records: [])
+        var text = CertificateFileContents(records: [])
         /// The error in this node's file, if any.
         var trouble: String?
         /// Whether the node's own file must not be replaced.
@@ -24,17 +24,17 @@ struct CertificateFile: Sendable {
 
     init(in folder: String, nodeName: String) {
         self.folder = folder
-        self.path = "\(folder)/\(Self.prefix)\(PercentText.encode(nodeName))\(Self.suffix)"
+        self.path = "\(folder)/\(Self.prefix)\(PercentEncoding.encode(nodeName))\(Self.suffix)"
     }
 
     /// Reads the files of this node and of other nodes in the same directory.
     ///
     /// A new container has a new name but the old volume, whose certificates are still valid.
-    func read() -> Found {
-        var found = Found()
+    func read() -> LoadResult {
+        var found = LoadResult()
         if let bytes = self.bytes(at: self.path, into: &found) {
-            do throws(RecordText.Fault) {
-                found.text = try RecordText(bytes)
+            do throws(CertificateFileContents.Fault) {
+                found.text = try CertificateFileContents(bytes)
             } catch {
                 switch error {
                 case .later:
@@ -42,15 +42,15 @@ struct CertificateFile: Sendable {
                     found.trouble = "\(self.path): written in a newer release's format"
                 case .damaged:
                     // Kept for an operator to examine, since the file will be written again.
-                    FileBytes.move(self.path, to: self.path + ".damaged")
+                    FileOperations.move(self.path, to: self.path + ".damaged")
                     found.trouble = "\(self.path): damaged, and moved to \(self.path).damaged"
                 }
             }
         }
-        let others = FileBytes.names(in: self.folder).filter { $0.hasPrefix(Self.prefix) && $0.hasSuffix(Self.suffix) }
+        let others = FileOperations.names(in: self.folder).filter { $0.hasPrefix(Self.prefix) && $0.hasSuffix(Self.suffix) }
         for path in others.sorted().map({ "\(self.folder)/\($0)" }).filter({ $0 != self.path }).prefix(Self.othersMax) {
-            var other = Found()
-            if let text = self.bytes(at: path, into: &other).flatMap({ try? RecordText($0) }) {
+            var other = LoadResult()
+            if let text = self.bytes(at: path, into: &other).flatMap({ try? CertificateFileContents($0) }) {
                 found.text.records += text.records
             }
         }
@@ -58,9 +58,9 @@ struct CertificateFile: Sendable {
     }
 
     /// The bytes of a file; nil where there is none, or when it cannot be read.
-    private func bytes(at path: String, into found: inout Found) -> [UInt8]? {
-        do throws(FileFailure) {
-            return try NamedFile(path: path, sizeMax: RecordText.sizeMax, isRegular: true).bytes
+    private func bytes(at path: String, into found: inout LoadResult) -> [UInt8]? {
+        do throws(FileReadError) {
+            return try FileContents(path: path, sizeMax: CertificateFileContents.sizeMax, isRegular: true).bytes
         } catch {
             if !error.isMissing {
                 found.isGuarded = true
@@ -73,9 +73,9 @@ struct CertificateFile: Sendable {
     /// Replaces the file's contents.
     ///
     /// - Returns: An error message, or nil on success.
-    func write(_ text: RecordText) -> String? {
-        do throws(FileBytes.Failure) {
-            try FileBytes.replace(self.path, with: text.bytes, isPrivate: true)
+    func write(_ text: CertificateFileContents) -> String? {
+        do throws(FileOperations.Failure) {
+            try FileOperations.replace(self.path, with: text.bytes, isPrivate: true)
             return nil
         } catch {
             return "\(self.path): \(error.text)"
@@ -84,13 +84,13 @@ struct CertificateFile: Sendable {
 }
 
 /// The format of the file with the records: a heading, a line of JSON for each record, and a last line with a checksum.
-struct RecordText: Sendable, Equatable {
+struct CertificateFileContents: Sendable, Equatable {
     /// The maximum file size in bytes.
     static let sizeMax = 256 << 20
     private static let heading = Array("apus certificates 1".utf8)
 
     /// Why a file cannot be used.
-    enum Fault: Error, Equatable {
+    enum ParseError: Error, Equatable {
         case damaged
         /// The file is intact, and its format is one that only later releases know.
         case later
@@ -103,7 +103,7 @@ struct RecordText: Sendable, Equatable {
     /// The bytes of the file.
     var bytes: [UInt8] {
         var text = Self.heading + [UInt8(ascii: "\n")]
-        let lines = records.sorted { $0.subject < $1.subject }.map { JSONText.encode($0) } + otherLines
+        let lines = records.sorted { $0.subject < $1.subject }.map { CanonicalJSON.encode($0) } + otherLines
         for line in lines { text += line + [UInt8(ascii: "\n")] }
         return text + Self.end(of: text[...], lines: lines.count) + [UInt8(ascii: "\n")]
     }
@@ -117,11 +117,11 @@ struct RecordText: Sendable, Equatable {
     }
 }
 
-extension RecordText {
+extension CertificateFileContents {
     /// Reads a file.
     ///
     /// - Throws: Why the file cannot be used.
-    init(_ bytes: [UInt8]) throws(Fault) {
+    init(_ bytes: [UInt8]) throws(ParseError) {
         let lines = bytes.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false)
         guard lines.count >= 3, lines[lines.count - 1].isEmpty else { throw .damaged }
         let last = lines.count - 2
@@ -131,7 +131,7 @@ extension RecordText {
         guard Array(lines[0]) == Self.heading else { throw .later }
         records = []
         for line in lines[1..<last] {
-            if let record = JSONText.decode(SharedRecord.self, from: Array(line)) {
+            if let record = CanonicalJSON.decode(SharedRecord.self, from: Array(line)) {
                 records.append(record)
             } else {
                 otherLines.append(Array(line))

@@ -25,7 +25,7 @@ package protocol CertificateReadiness: Sendable {
 /// Drives ``CertificateMachine``: feeds it events and performs its effects.
 ///
 /// Confined to the cluster's event loop, except for methods documented as thread-safe.
-package final class CertificateKeeper: @unchecked Sendable {
+package final class CertificateManager: @unchecked Sendable {
     /// The delay before retrying a failed write to disk.
     private static let writingPause = TimeAmount.seconds(10)
 
@@ -36,9 +36,9 @@ package final class CertificateKeeper: @unchecked Sendable {
     private let readiness: any CertificateReadiness
     /// Resolves a name's CNAME target, or returns nil if it has none.
     let alias: @Sendable (String) async -> String?
-    private let file: CertificateFile
+    private let file: CertificateStateFile
     package let isShared: Bool
-    private var machine: CertificateMachine
+    private var machine: CertificateStateMachine
     /// Nil unless private keys are shared with a cluster.
     private var peers: (any CertificatePeers)?
     private var alarm: Scheduled<Void>?
@@ -46,7 +46,7 @@ package final class CertificateKeeper: @unchecked Sendable {
     private var isOver: Bool { self.over.withLockedValue { $0 } }
 
     /// The configured ACME server, if any.
-    private var access: AuthorityAccess?
+    private var access: ACMEServerContext?
 
     /// Lines of the file that only a later release understands.
     private var otherLines: [[UInt8]] = []
@@ -55,7 +55,7 @@ package final class CertificateKeeper: @unchecked Sendable {
     private var isWriting = false
     /// The last write error, kept so that it is logged only once.
     private var writingTrouble: String?
-    private var unpublished: CertificateMachine.Published?
+    private var unpublished: CertificateStateMachine.Published?
     private var isPublishing = false
     /// Callers waiting for pending updates to be published.
     private var publishWaiters: [EventLoopPromise<Void>] = []
@@ -79,8 +79,8 @@ package final class CertificateKeeper: @unchecked Sendable {
         logger: Logger
     ) {
         self.isShared = isShared
-        self.machine = CertificateMachine(own: name, isShared: isShared)
-        self.file = CertificateFile(in: folder, nodeName: name)
+        self.machine = CertificateStateMachine(own: name, isShared: isShared)
+        self.file = CertificateStateFile(in: folder, nodeName: name)
         self.issued = issued
         self.listeners = listeners
         self.readiness = readiness
@@ -92,7 +92,7 @@ package final class CertificateKeeper: @unchecked Sendable {
     // MARK: Events
 
     /// The current monotonic and wall clock time.
-    private var moment: CertificateMachine.Moment {
+    private var moment: CertificateStateMachine.EventTime {
         .init(
             monotonic: .nanoseconds(Int64(clamping: NIODeadline.now().uptimeNanoseconds)),
             wall: time(nil)
@@ -100,7 +100,7 @@ package final class CertificateKeeper: @unchecked Sendable {
     }
 
     /// Sends an event to the state machine; thread-safe.
-    func report(_ event: CertificateMachine.Event) {
+    func report(_ event: CertificateStateMachine.Event) {
         self.eventLoop.execute { self.feed(event) }
     }
 
@@ -123,7 +123,7 @@ package final class CertificateKeeper: @unchecked Sendable {
         return true
     }
 
-    private func feed(_ event: CertificateMachine.Event) {
+    private func feed(_ event: CertificateStateMachine.Event) {
         guard !self.isOver else { return }
         self.perform(self.machine.step(self.moment, event))
     }
@@ -143,9 +143,9 @@ package final class CertificateKeeper: @unchecked Sendable {
     }
 
     /// Loads the stored certificates and returns once the listeners use them.
-    package func restore(_ section: Certificates?) async {
+    package func restore(_ section: ACMESettings?) async {
         let file = self.file
-        let found = (try? await NIOThreadPool.singleton.runIfActive { file.read() }) ?? CertificateFile.Found()
+        let found = (try? await NIOThreadPool.singleton.runIfActive { file.read() }) ?? CertificateStateFile.LoadResult()
         if let trouble = found.trouble {
             self.logger.error("cannot load stored certificates", metadata: ["reason": "\(trouble)"])
         }
@@ -160,13 +160,13 @@ package final class CertificateKeeper: @unchecked Sendable {
     }
 
     /// Applies the configuration in force, and the names that its listeners need certificates for.
-    package func want(_ section: Certificates?) async {
+    package func want(_ section: ACMESettings?) async {
         await self.updateListeners()
         let names = Set(self.listeners().flatMap(\.tls.automaticNames)).sorted()
         let present = (try? await self.eventLoop.submit { self.access }.get()) ?? nil
-        var access: AuthorityAccess?
+        var access: ACMEServerContext?
         if let section {
-            access = await AuthorityAccess.find(section, after: present, on: self.eventLoop) ?? present
+            access = await ACMEServerContext.find(section, after: present, on: self.eventLoop) ?? present
         }
         if let trouble = access?.trouble, trouble != present?.trouble {
             self.logger.error("cannot order certificates", metadata: ["reason": "\(trouble)"])
@@ -176,12 +176,12 @@ package final class CertificateKeeper: @unchecked Sendable {
             // Restart running orders so that they use the new settings.
             if access?.settings.mark != present?.settings.mark { for task in self.tasks.values { task.cancel() } }
             let wish = access.map { access in
-                CertificateMachine.Wish(
+                CertificateStateMachine.DesiredState(
                     authority: access.settings.section.authority.url,
                     names: names,
                     settings: access.settings.mark(for: names),
                     email: access.settings.section.email,
-                    challenges: OrderMachine.Challenge.ways(of: access.settings.section)
+                    challenges: ACMEOrderMachine.ChallengeType.ways(of: access.settings.section)
                 )
             }
             if wish != self.machine.wished { self.feed(.wanted(wish)) }
@@ -208,7 +208,7 @@ package final class CertificateKeeper: @unchecked Sendable {
 
     // MARK: Effects
 
-    private func perform(_ effects: [CertificateMachine.Effect]) {
+    private func perform(_ effects: [CertificateStateMachine.Effect]) {
         var agreed: [CertificateJob] = []
         for effect in effects where !self.isOver {
             switch effect {
@@ -253,7 +253,7 @@ package final class CertificateKeeper: @unchecked Sendable {
         guard !self.isWriting, !self.isGuarded else { return }
         self.isWriting = true
         self.unwritten = nil
-        let (file, text) = (self.file, RecordText(records: records, otherLines: self.otherLines))
+        let (file, text) = (self.file, CertificateFileContents(records: records, otherLines: self.otherLines))
         NIOThreadPool.singleton.runIfActive(eventLoop: self.eventLoop) { file.write(text) }.whenComplete { result in
             self.isWriting = false
             guard case .success(let trouble?) = result else {
@@ -273,7 +273,7 @@ package final class CertificateKeeper: @unchecked Sendable {
         }
     }
 
-    private func publish(_ published: CertificateMachine.Published) {
+    private func publish(_ published: CertificateStateMachine.Published) {
         self.unpublished = published
         guard !self.isPublishing else { return }
         self.isPublishing = true
@@ -283,7 +283,7 @@ package final class CertificateKeeper: @unchecked Sendable {
     }
 
     /// Installs new certificates and challenge responses without affecting open connections.
-    private func use(_ published: CertificateMachine.Published) async {
+    private func use(_ published: CertificateStateMachine.Published) async {
         let (issued, logger) = (self.issued, self.logger)
         // Parsing and matching many keys is too slow for the event loop.
         _ = try? await NIOThreadPool.singleton.runIfActive {
@@ -312,8 +312,8 @@ package final class CertificateKeeper: @unchecked Sendable {
     }
 
     /// Returns the next update to publish, or nil if there is none.
-    private func takeUnpublished() async -> CertificateMachine.Published? {
-        let next = try? await self.eventLoop.submit { () -> CertificateMachine.Published? in
+    private func takeUnpublished() async -> CertificateStateMachine.Published? {
+        let next = try? await self.eventLoop.submit { () -> CertificateStateMachine.Published? in
             let next = self.unpublished
             self.unpublished = nil
             guard next == nil else { return next }
@@ -335,7 +335,7 @@ package final class CertificateKeeper: @unchecked Sendable {
 
     // MARK: Orders
 
-    private func begin(_ assignment: CertificateMachine.Assignment) {
+    private func begin(_ assignment: CertificateStateMachine.Assignment) {
         let job = assignment.job
         guard let access = self.access else { return self.report(.ended(job, .dropped)) }
         let client: HTTPClient
@@ -363,7 +363,7 @@ package final class CertificateKeeper: @unchecked Sendable {
     }
 
     /// Sends challenge responses to all members and returns once they have them.
-    func agree(on progress: CertificateMachine.Progress, of job: CertificateJob) async {
+    func agree(on progress: CertificateStateMachine.Progress, of job: CertificateJob) async {
         try? await self.eventLoop.flatSubmit { () -> EventLoopFuture<Void> in
             guard !self.isOver else { return self.eventLoop.makeSucceededVoidFuture() }
             let promise = self.eventLoop.makePromise(of: Void.self)
@@ -385,7 +385,7 @@ package final class CertificateKeeper: @unchecked Sendable {
     private func ask(about certificate: IssuedCertificate, _ job: CertificateJob) {
         guard case .success(let client)? = self.access?.client else { return }
         Task {
-            let inquiry = AuthorityClient(client: client)
+            let inquiry = ACMEClient(client: client)
             let (window, time, pause) = await inquiry.renewalWindow(of: certificate, directory: job.authority)
             if let time { self.report(.clock(time)) }
             self.report(.advised(job, window, again: pause))

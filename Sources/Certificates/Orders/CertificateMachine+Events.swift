@@ -1,4 +1,4 @@
-extension CertificateMachine {
+extension CertificateStateMachine {
     mutating func handle(_ event: Event) {
         switch event {
         case .kept(let records):
@@ -60,10 +60,10 @@ extension CertificateMachine {
         switch outcome {
         case .account(let account):
             write(account, at: job.authority)
-            change(job) { $0 = Course() }
+            change(job) { $0 = ACMEOrderState() }
         case .issued(let certificate):
             write(certificate, about: job.certificateSubject, rank: UInt64(max(0, certificate.notAfter)))
-            change(job) { $0 = Course() }
+            change(job) { $0 = ACMEOrderState() }
             askAt[job] = now
         case .failed(let failure):
             let (wall, certificate) = (wall, inUse(for: job))
@@ -120,7 +120,7 @@ extension CertificateMachine {
         askAt[job] = now + min(max(pause, .seconds(60)), .seconds(86_400))
         guard let window = advice?.window, let certificate = certificates[job] else { return }
         let length = UInt64(window.upperBound - window.lowerBound) + 1
-        let moment = window.lowerBound + Int(Spread.number(job.name, certificate.notAfter) % length)
+        let moment = window.lowerBound + Int(StableHash.number(job.name, certificate.notAfter) % length)
         if courses[job]?.renewAt != moment { change(job) { $0.renewAt = moment } }
     }
 
@@ -145,8 +145,8 @@ extension CertificateMachine {
     }
 
     /// Changes the state of a job, for all members.
-    mutating func change(_ job: CertificateJob, _ edit: (inout Course) -> Void) {
-        var course = courses[job] ?? Course()
+    mutating func change(_ job: CertificateJob, _ edit: (inout ACMEOrderState) -> Void) {
+        var course = courses[job] ?? ACMEOrderState()
         edit(&course)
         write(course, about: job.courseSubject)
     }
@@ -154,7 +154,7 @@ extension CertificateMachine {
     /// Replaces the record about a subject.
     private mutating func write(_ value: some Encodable, about subject: String, rank: UInt64 = 0) {
         let generation = (store.records[subject]?.generation ?? 0) + 1
-        let text = String(decoding: JSONText.encode(value), as: UTF8.self)
+        let text = String(decoding: CanonicalJSON.encode(value), as: UTF8.self)
         let record = SharedRecord(subject: subject, generation: generation, rank: rank, text: text)
         guard apply(record) else { return }
         isUnkept = true
@@ -180,7 +180,7 @@ extension CertificateMachine {
             certificates[job] = IssuedCertificate(record: text)
             renewals[job] = certificates[job]?.renewal
         case "course":
-            courses[job] = Course(record: text)
+            courses[job] = ACMEOrderState(record: text)
             changedAt[job] = now
             holders[job] = nil
         // A kind of record that only later releases know.

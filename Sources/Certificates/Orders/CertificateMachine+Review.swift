@@ -1,5 +1,5 @@
 /// Determines which jobs are due and which member runs them.
-extension CertificateMachine {
+extension CertificateStateMachine {
     /// Whether a job is due.
     ///
     /// A started job may turn out not to be, once the ACME server's response has corrected the clock.
@@ -8,7 +8,7 @@ extension CertificateMachine {
     /// When a job is due, in seconds since 1970; nil when it is not needed, or needs the account first.
     func dueAt(_ job: CertificateJob) -> Int? {
         guard let wish, wish.authority == job.authority else { return nil }
-        let course = courses[job] ?? Course()
+        let course = courses[job] ?? ACMEOrderState()
         if job.isAccount { return accounts[job.authority] == nil && !wish.names.isEmpty ? pauseEnd(course) : nil }
         guard accounts[job.authority] != nil else { return nil }
         var due = 0
@@ -19,12 +19,12 @@ extension CertificateMachine {
     /// Returns the end of the backoff in Unix seconds.
     ///
     /// It applies only while this node has settings that failed.
-    private func pauseEnd(_ course: Course) -> Int {
+    private func pauseEnd(_ course: ACMEOrderState) -> Int {
         isUntried(course) ? 0 : course.retryAt ?? 0
     }
 
     /// Whether all failed attempts used settings different from this node's.
-    private func isUntried(_ course: Course) -> Bool {
+    private func isUntried(_ course: ACMEOrderState) -> Bool {
         guard let tried = course.tried, let wish, tried.count < Self.triedMax else { return false }
         return !tried.contains(wish.settings)
     }
@@ -67,7 +67,7 @@ extension CertificateMachine {
     /// Sends the configured email address to the ACME server, once after each change.
     ///
     /// Sending it whenever it differs would make members with different configurations overwrite each other forever.
-    private mutating func tellEmail(_ wish: Wish) {
+    private mutating func tellEmail(_ wish: DesiredState) {
         let job = CertificateJob(authority: wish.authority, name: "")
         guard isEmailNews, let account = accounts[wish.authority], underWay[job] == nil else { return }
         isEmailNews = false
@@ -86,7 +86,7 @@ extension CertificateMachine {
 
     /// Claims a job that is due when it is this node's turn.
     private mutating func consider(_ job: CertificateJob) {
-        let course = courses[job] ?? Course()
+        let course = courses[job] ?? ACMEOrderState()
         if let claimedAt = claims[job] {
             guard course.owner == own else {
                 // The claim of another member won.
@@ -135,7 +135,7 @@ extension CertificateMachine {
     }
 
     /// Returns the other jobs that use one of this job's DNS-01 records.
-    private mutating func siblings(of job: CertificateJob, _ wish: Wish) -> [CertificateJob] {
+    private mutating func siblings(of job: CertificateJob, _ wish: DesiredState) -> [CertificateJob] {
         if sharers == nil {
             var all: [String: [CertificateJob]] = [:]
             for other in wish.names.map({ CertificateJob(authority: wish.authority, name: $0) }) {
@@ -159,8 +159,8 @@ extension CertificateMachine {
     /// Returns the number of live members ranked ahead of this node for the job.
     private mutating func rank(for job: CertificateJob) -> Int {
         if let rank = ranks[job] { return rank }
-        let mine = (Spread.number("\(own) \(job.name)"), own)
-        let rank = others.count { (Spread.number("\($0) \(job.name)"), $0) < mine }
+        let mine = (StableHash.number("\(own) \(job.name)"), own)
+        let rank = others.count { (StableHash.number("\($0) \(job.name)"), $0) < mine }
         ranks[job] = rank
         return rank
     }
@@ -172,7 +172,7 @@ extension CertificateMachine {
         guard !isShared || !isAlone && isKnown(job) || now >= end else { return wake(at: end) }
         claims[job] = nil
         underWay[job] = wish?.settings ?? ""
-        let (course, account, before) = (courses[job] ?? Course(), accounts[job.authority], certificates[job])
+        let (course, account, before) = (courses[job] ?? ACMEOrderState(), accounts[job.authority], certificates[job])
         effects.append(
             .begin(
                 Assignment(
@@ -191,7 +191,7 @@ extension CertificateMachine {
     ///
     /// After a failure, attempts alternate between single types, because CAs rate-limit failed validations. A forced
     /// renewal or a settings change enables both again.
-    func challenges(for job: CertificateJob) -> [OrderMachine.Challenge] {
+    func challenges(for job: CertificateJob) -> [ACMEOrderMachine.ChallengeType] {
         let last = certificates[job]?.proof
         let possible = wish?.challenges ?? []
         let sorted = possible.filter { $0.rawValue == last } + possible.filter { $0.rawValue != last }
@@ -205,7 +205,7 @@ extension CertificateMachine {
     private mutating func inquire(_ job: CertificateJob) {
         guard renewals[job] != nil else { return }
         // Poll within the first minute, then at the interval that the server specifies.
-        let due = askAt[job] ?? joinedAt + .seconds(10 + Int64(Spread.number(job.name) % 50))
+        let due = askAt[job] ?? joinedAt + .seconds(10 + Int64(StableHash.number(job.name) % 50))
         askAt[job] = due
         guard now >= due else { return wake(at: due) }
         // The response replaces this time. Otherwise check again in an hour, in case the polling member is gone.
@@ -233,9 +233,9 @@ package struct CertificateStatus: Sendable, Equatable {
     package var proof: String
 }
 
-extension CertificateMachine {
+extension CertificateStateMachine {
     /// The certificates that the configuration requires.
-    var wished: Wish? { wish }
+    var wished: DesiredState? { wish }
 
     /// Names that have no certificate yet; nil where none are wanted.
     var pendingNames: [String]? {
@@ -256,7 +256,7 @@ extension CertificateMachine {
         let account = courses[accountJob]
         return wish.names.map { name in
             let job = CertificateJob(authority: wish.authority, name: name)
-            let (course, certificate) = (courses[job] ?? Course(), published?.certificates[name])
+            let (course, certificate) = (courses[job] ?? ACMEOrderState(), published?.certificates[name])
             let due = dueAt(job) ?? dueAt(accountJob)
             return CertificateStatus(
                 name: name,

@@ -1,5 +1,5 @@
 /// Replicates records between members.
-extension CertificateMachine {
+extension CertificateStateMachine {
     mutating func apply(_ members: [String]) {
         let known = Set(others)
         others = members.filter { $0 != own }.sorted()

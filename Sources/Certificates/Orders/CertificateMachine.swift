@@ -3,9 +3,9 @@
 /// It takes events and returns effects. Members replicate state as ``SharedRecord``s. For each name, a hash ranks the
 /// live members. The first claims the job in a record, waits until the others have that record, and places the order.
 /// If it fails, the next member resumes the order. A standalone node is a cluster of one.
-struct CertificateMachine: Sendable {
+struct CertificateStateMachine: Sendable {
     /// The time of an event.
-    struct Moment: Sendable {
+    struct EventTime: Sendable {
         /// Time since an arbitrary origin; never goes back.
         var monotonic: Duration
         /// Seconds since 1970 by this node's clock, which may be wrong.
@@ -13,7 +13,7 @@ struct CertificateMachine: Sendable {
     }
 
     /// The certificates that the configuration requires.
-    struct Wish: Sendable, Equatable {
+    struct DesiredState: Sendable, Equatable {
         /// The ACME directory URL.
         var authority: String
         /// The lowercase names that need certificates.
@@ -25,14 +25,14 @@ struct CertificateMachine: Sendable {
         /// The operator's contact address for the CA.
         var email: String?
         /// The allowed challenge types in order of preference.
-        var challenges: [OrderMachine.Challenge] = [.http]
+        var challenges: [ACMEOrderMachine.ChallengeType] = [.http]
     }
 
     enum Event: Sendable {
         /// These records were read from disk.
         case kept([SharedRecord])
         /// The configuration changed; nil disables ACME.
-        case wanted(Wish?)
+        case wanted(DesiredState?)
         /// These other members are alive and share records; `own` is the name by which they know this node.
         case members([String], own: String)
         /// The node has joined the cluster or found no other member.
@@ -71,7 +71,7 @@ struct CertificateMachine: Sendable {
         case account(SharedAccount)
         case issued(IssuedCertificate)
         /// The order or account registration failed.
-        case failed(OrderMachine.Failure)
+        case failed(ACMEOrderMachine.Failure)
         /// The job was not due after all.
         case dropped
     }
@@ -88,7 +88,7 @@ struct CertificateMachine: Sendable {
         /// The URL of that order; nil to place a new one.
         var order: String?
         /// The challenge types in order of preference.
-        var challenges: [OrderMachine.Challenge] = []
+        var challenges: [ACMEOrderMachine.ChallengeType] = []
         /// The identifier of the certificate that is to be replaced, if the same account ordered it.
         var replaces: String?
     }
@@ -167,10 +167,10 @@ struct CertificateMachine: Sendable {
     /// The decoded account records, by ACME directory URL.
     var accounts: [String: SharedAccount] = [:]
     var certificates: [CertificateJob: IssuedCertificate] = [:]
-    var courses: [CertificateJob: Course] = [:]
+    var courses: [CertificateJob: ACMEOrderState] = [:]
     /// Each certificate's default renewal time, used if the CA suggests none.
     var renewals: [CertificateJob: Int] = [:]
-    var wish: Wish?
+    var wish: DesiredState?
     /// A cache of the jobs that use each domain's DNS-01 record.
     var sharers: [String: [CertificateJob]]?
     /// Whether the registered email address may differ from the configured one.
@@ -214,7 +214,7 @@ struct CertificateMachine: Sendable {
     /// Processes an event.
     ///
     /// - Returns: The effects, which are to be performed in this order.
-    mutating func step(_ moment: Moment, _ event: Event) -> [Effect] {
+    mutating func step(_ moment: EventTime, _ event: Event) -> [Effect] {
         advance(to: moment)
         switch event {
         // These events rarely change anything, so their handlers set `needsReview` themselves.
@@ -229,17 +229,17 @@ struct CertificateMachine: Sendable {
     ///
     /// - Returns: The encoded response and the effects.
     mutating func answer(
-        _ moment: Moment,
+        _ moment: EventTime,
         _ question: [UInt8],
         from member: String
     ) -> (answer: [UInt8], effects: [Effect]) {
         advance(to: moment)
         let known = RecordExchange.hashes(of: question)
         note(member, having: known)
-        return (JSONText.encode(store.missing(from: known, sizeMax: RecordExchange.sizeMax)), finish())
+        return (CanonicalJSON.encode(store.missing(from: known, sizeMax: RecordExchange.sizeMax)), finish())
     }
 
-    private mutating func advance(to moment: Moment) {
+    private mutating func advance(to moment: EventTime) {
         now = max(now, moment.monotonic)
         wall = moment.wall + clockOffset
     }

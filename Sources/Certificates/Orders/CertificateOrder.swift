@@ -10,25 +10,25 @@ package struct CertificateOrder: Sendable {
     /// The maximum size of an external account key file in bytes.
     private static let keySizeMax = 64 << 10
 
-    let assignment: CertificateMachine.Assignment
-    let section: Certificates
+    let assignment: CertificateStateMachine.Assignment
+    let section: ACMESettings
     let client: HTTPClient
-    let keeper: CertificateKeeper
+    let keeper: CertificateManager
 
     private var job: CertificateJob { self.assignment.job }
 
     /// Runs the order until it succeeds or this attempt fails.
-    func run() async -> CertificateMachine.Outcome {
-        do throws(OrderMachine.Failure) {
+    func run() async -> CertificateStateMachine.Outcome {
+        do throws(ACMEOrderMachine.Failure) {
             let known = self.job.isAccount ? self.assignment.account?.key ?? self.assignment.key : self.assignment.key
             let key = known.flatMap { SigningKey(pem: Array($0.utf8)) } ?? SigningKey.make()
             guard let key else {
-                throw OrderMachine.Failure(text: "cannot generate a key: no random source", isTemporary: true)
+                throw ACMEOrderMachine.Failure(text: "cannot generate a key: no random source", isTemporary: true)
             }
             var machine = try self.machine(key)
-            var proofs: [OrderMachine.Proof] = []
-            let result: Result<CertificateMachine.Outcome, OrderMachine.Failure>
-            do throws(OrderMachine.Failure) {
+            var proofs: [ACMEOrderMachine.ChallengeResponse] = []
+            let result: Result<CertificateStateMachine.Outcome, ACMEOrderMachine.Failure>
+            do throws(ACMEOrderMachine.Failure) {
                 result = .success(try await self.talk(&machine, key, &proofs))
             } catch {
                 result = .failure(error)
@@ -38,7 +38,7 @@ package struct CertificateOrder: Sendable {
                 self.keeper.logger.warning("ACME server rejected the email address", metadata: metadata)
             }
             if let dns = self.section.dns {
-                let (records, shown) = (TextRecords(dns: dns, alias: self.keeper.alias), proofs)
+                let (records, shown) = (DNSChallengeProvider(dns: dns, alias: self.keeper.alias), proofs)
                 // Use a separate task, since this one may be cancelled.
                 await Task { await records.cleanUp(shown) }.value
             }
@@ -49,18 +49,18 @@ package struct CertificateOrder: Sendable {
         }
     }
 
-    private func machine(_ key: SigningKey) throws(OrderMachine.Failure) -> OrderMachine {
+    private func machine(_ key: SigningKey) throws(ACMEOrderMachine.Failure) -> ACMEOrderMachine {
         let account = self.assignment.account
         guard let accountKey = self.job.isAccount ? key : account.flatMap({ SigningKey(pem: Array($0.key.utf8)) })
         else {
-            throw OrderMachine.Failure(text: "invalid ACME account key")
+            throw ACMEOrderMachine.Failure(text: "invalid ACME account key")
         }
-        var goal: OrderMachine.Goal?
+        var goal: ACMEOrderMachine.OrderRequest?
         if !self.job.isAccount {
             guard let request = CertificateRequest.der(names: self.job.names.map { .init(text: $0) }, key: key) else {
-                throw OrderMachine.Failure(text: "cannot create a CSR for this name")
+                throw ACMEOrderMachine.Failure(text: "cannot create a CSR for this name")
             }
-            goal = OrderMachine.Goal(
+            goal = ACMEOrderMachine.OrderRequest(
                 names: self.job.names,
                 request: request,
                 order: self.assignment.order,
@@ -71,28 +71,28 @@ package struct CertificateOrder: Sendable {
                 chain: self.section.chain
             )
         }
-        return OrderMachine(
+        return ACMEOrderMachine(
             directory: self.job.authority,
-            account: AccountKey(key: accountKey, url: account?.url),
+            account: ACMEAccountKey(key: accountKey, url: account?.url),
             email: self.section.email,
             knownEmail: account?.email,
-            binding: try self.section.account.map { account throws(OrderMachine.Failure) in try Self.binding(account) },
+            binding: try self.section.account.map { account throws(ACMEOrderMachine.Failure) in try Self.binding(account) },
             goal: goal
         )
     }
 
-    private static func binding(_ account: Certificates.Account) throws(OrderMachine.Failure) -> AccountKey.Binding {
-        guard let bytes = try? NamedFile(path: account.keyFile, sizeMax: self.keySizeMax).bytes,
-            let binding = AccountKey.Binding(keyID: account.keyID, text: bytes)
-        else { throw OrderMachine.Failure(text: "\(account.keyFile) does not contain a base64 key") }
+    private static func binding(_ account: ACMESettings.ExternalAccount) throws(ACMEOrderMachine.Failure) -> ACMEAccountKey.ExternalBinding {
+        guard let bytes = try? FileContents(path: account.keyFile, sizeMax: self.keySizeMax).bytes,
+            let binding = ACMEAccountKey.ExternalBinding(keyID: account.keyID, text: bytes)
+        else { throw ACMEOrderMachine.Failure(text: "\(account.keyFile) does not contain a base64 key") }
         return binding
     }
 
     /// Validates an external account key file.
     package static func problems(ofKey path: String) -> [FileProblem] {
-        do throws(FileFailure) {
-            let bytes = try NamedFile(path: path, sizeMax: keySizeMax).bytes
-            return AccountKey.Binding(keyID: "", text: bytes) == nil
+        do throws(FileReadError) {
+            let bytes = try FileContents(path: path, sizeMax: keySizeMax).bytes
+            return ACMEAccountKey.ExternalBinding(keyID: "", text: bytes) == nil
                 ? [FileProblem("\(path): does not contain a base64 key")] : []
         } catch {
             return [FileProblem("\(path): cannot be read: \(error.text)")]
@@ -100,13 +100,13 @@ package struct CertificateOrder: Sendable {
     }
 
     private func talk(
-        _ machine: inout OrderMachine,
+        _ machine: inout ACMEOrderMachine,
         _ key: SigningKey,
-        _ shown: inout [OrderMachine.Proof]
-    ) async throws(OrderMachine.Failure) -> CertificateMachine.Outcome {
-        let authority = AuthorityClient(client: self.client)
+        _ shown: inout [ACMEOrderMachine.ChallengeResponse]
+    ) async throws(ACMEOrderMachine.Failure) -> CertificateStateMachine.Outcome {
+        let authority = ACMEClient(client: self.client)
         var end = ContinuousClock.now + Self.patience
-        var progress = CertificateMachine.Progress(key: String(decoding: key.pem, as: UTF8.self), order: machine.order)
+        var progress = CertificateStateMachine.Progress(key: String(decoding: key.pem, as: UTF8.self), order: machine.order)
         // Share the key, so that a member that resumes this order gets the same account or certificate.
         self.keeper.report(.progress(self.job, progress))
         var (isAtWork, account) = (false, self.assignment.account)
@@ -146,14 +146,14 @@ package struct CertificateOrder: Sendable {
             }
         }
         let remark = machine.remark.map { "; last error: \($0)" } ?? ""
-        throw OrderMachine.Failure(text: "ACME order timed out after \(Self.patience)\(remark)", isTemporary: true)
+        throw ACMEOrderMachine.Failure(text: "ACME order timed out after \(Self.patience)\(remark)", isTemporary: true)
     }
 
     /// Whether the job updates the email address of an existing account.
     private var tellsEmail: Bool { self.job.isAccount && self.assignment.account != nil }
 
     /// Shares changes to the account with the other members.
-    private func share(_ machine: OrderMachine, _ account: inout SharedAccount?) {
+    private func share(_ machine: ACMEOrderMachine, _ account: inout SharedAccount?) {
         guard let before = account, let url = machine.account.url else { return }
         let now = SharedAccount(key: before.key, url: url, email: machine.knownEmail)
         guard now != before else { return }
@@ -163,12 +163,12 @@ package struct CertificateOrder: Sendable {
 
     /// Publishes the challenge responses in DNS or on all members.
     private func present(
-        _ proofs: [OrderMachine.Proof],
-        _ progress: inout CertificateMachine.Progress
-    ) async throws(OrderMachine.Failure) {
+        _ proofs: [ACMEOrderMachine.ChallengeResponse],
+        _ progress: inout CertificateStateMachine.Progress
+    ) async throws(ACMEOrderMachine.Failure) {
         if let dns = self.section.dns {
-            try await TextRecords(dns: dns, alias: self.keeper.alias).present(proofs)
-            for part in dns.wait.parts(of: CertificateMachine.reporting) where !Task.isCancelled {
+            try await DNSChallengeProvider(dns: dns, alias: self.keeper.alias).present(proofs)
+            for part in dns.wait.parts(of: CertificateStateMachine.reporting) where !Task.isCancelled {
                 try? await Task.sleep(for: part)
                 // Other members would take the order over otherwise.
                 self.keeper.report(.progress(self.job, progress))
@@ -179,9 +179,9 @@ package struct CertificateOrder: Sendable {
         await self.keeper.agree(on: progress, of: self.job)
     }
 
-    private func issued(_ pem: [UInt8], _ key: SigningKey, by machine: OrderMachine) -> CertificateMachine.Outcome {
+    private func issued(_ pem: [UInt8], _ key: SigningKey, by machine: ACMEOrderMachine) -> CertificateStateMachine.Outcome {
         let account = machine.account.url ?? ""
-        if let chain = self.section.chain, CertificateFacts.chainEnd(of: pem) != chain {
+        if let chain = self.section.chain, CertificateMetadata.chainEnd(of: pem) != chain {
             self.keeper.logger.warning(
                 "preferred chain not offered; using the CA's default chain",
                 metadata: ["name": "\(self.job.name)", "chain": "\(chain)"]
@@ -190,13 +190,13 @@ package struct CertificateOrder: Sendable {
         guard
             var certificate = IssuedCertificate(name: self.job.name, chain: pem, key: key, account: account)
         else {
-            return .failed(OrderMachine.Failure(text: "ACME server returned an invalid certificate for this name"))
+            return .failed(ACMEOrderMachine.Failure(text: "ACME server returned an invalid certificate for this name"))
         }
         certificate.proof = machine.goal?.challenge.rawValue
         return .issued(certificate)
     }
 
-    func log(_ outcome: CertificateMachine.Outcome) {
+    func log(_ outcome: CertificateStateMachine.Outcome) {
         let logger = self.keeper.logger
         var metadata: Logger.Metadata = self.job.isAccount ? [:] : ["name": "\(self.job.name)"]
         metadata["authority"] = "\(self.job.authority)"
@@ -219,9 +219,9 @@ package struct CertificateOrder: Sendable {
     }
 }
 
-extension OrderMachine.Challenge {
+extension ACMEOrderMachine.ChallengeType {
     /// Returns the challenge types that a configuration allows, in order of preference.
-    static func ways(of section: Certificates) -> [Self] {
+    static func ways(of section: ACMESettings) -> [Self] {
         section.dns == nil ? section.challenges.compactMap { Self(rawValue: $0.rawValue) } : [.dns]
     }
 }

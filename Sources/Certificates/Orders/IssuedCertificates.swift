@@ -9,12 +9,12 @@ import Synchronization
 /// The ACME certificates and challenge responses, shared by the listeners of all event loops.
 package final class IssuedCertificates: Sendable {
     private struct State {
-        var published = CertificateMachine.Published()
+        var published = CertificateStateMachine.Published()
         var changes = 0
         /// The loaded certificates, by the name they were ordered for.
-        var identities: [String: Identity] = [:]
+        var identities: [String: TLSIdentity] = [:]
         /// Self-signed placeholders for missing certificates, by their names.
-        var placeholders: [[String]: Identity] = [:]
+        var placeholders: [[String]: TLSIdentity] = [:]
         /// The key of all self-signed certificates.
         var key: SigningKey?
         /// The TLS-ALPN-01 challenge contexts by SNI name.
@@ -39,19 +39,19 @@ package final class IssuedCertificates: Sendable {
     /// Replaces the certificates and challenge responses in use.
     ///
     /// - Returns: The names whose certificates failed to load.
-    func replace(_ published: CertificateMachine.Published) -> [String] {
+    func replace(_ published: CertificateStateMachine.Published) -> [String] {
         self.replaceProofs(published.answers)
         let (before, known) = self.state.withLockedValue { ($0.published.certificates, $0.identities) }
         guard published.certificates != before else {
             self.state.withLockedValue { $0.published = published }
             return []
         }
-        var identities: [String: Identity] = [:]
+        var identities: [String: TLSIdentity] = [:]
         var failed: [String] = []
         for (name, certificate) in published.certificates {
             if before[name] == certificate, let same = known[name] {
                 identities[name] = same
-            } else if let identity = Identity(issued: certificate) {
+            } else if let identity = TLSIdentity(issued: certificate) {
                 identities[name] = identity
             } else {
                 identities[name] = known[name]
@@ -68,7 +68,7 @@ package final class IssuedCertificates: Sendable {
 
     private func replaceProofs(_ answers: [String: String]) {
         let (known, key) = self.state.withLockedValue { ($0.proofs, $0.key) }
-        let start = "\(OrderMachine.Challenge.tls.rawValue) "
+        let start = "\(ACMEOrderMachine.ChallengeType.tls.rawValue) "
         var (proofs, made) = ([String: (answer: String, context: NIOSSLContext)](), key)
         for (question, answer) in answers where question.hasPrefix(start) {
             let name = String(question.dropFirst(start.count))
@@ -94,13 +94,13 @@ package final class IssuedCertificates: Sendable {
         let now = Int(time(nil))
         let hash = SHA256.hash(Array(answer.utf8))
         guard
-            let pem = OwnCertificate.pem(
+            let pem = SelfSignedCertificate.pem(
                 names: [.init(text: name)],
                 key: key,
                 validity: now - 86_400...now + 86_400,
                 proof: hash
             ),
-            let identity = Identity(name: "proof", chain: pem, key: key.pem)
+            let identity = TLSIdentity(name: "proof", chain: pem, key: key.pem)
         else { return nil }
         var tls = TLSConfiguration.makeServerConfiguration(
             certificateChain: identity.sources,
@@ -123,7 +123,7 @@ package final class IssuedCertificates: Sendable {
     /// Returns the certificates for `names` in order, followed by a self-signed one for names without any.
     ///
     /// Names that share a certificate are joined with spaces. Until it is issued, each keeps its previous certificate.
-    func identities(for names: [String]) -> [Identity] {
+    func identities(for names: [String]) -> [TLSIdentity] {
         let known = self.state.withLockedValue { $0.identities }
         var identities = names.compactMap { known[$0] }
         var missing = names.filter { known[$0] == nil }.flatMap { CertificateJob.names(of: $0) }
@@ -139,19 +139,19 @@ package final class IssuedCertificates: Sendable {
     }
 
     /// A self-signed certificate for a listener that has no name yet; nil when the library fails.
-    var nameless: Identity? { self.placeholder(for: ["localhost"]) }
+    var nameless: TLSIdentity? { self.placeholder(for: ["localhost"]) }
 
-    private func placeholder(for names: [String]) -> Identity? {
+    private func placeholder(for names: [String]) -> TLSIdentity? {
         self.state.withLockedValue { state in
             if let made = state.placeholders[names] { return made }
             let now = Int(time(nil))
             guard let key = state.key ?? SigningKey.make(),
-                let pem = OwnCertificate.pem(
+                let pem = SelfSignedCertificate.pem(
                     names: names.map { .init(text: $0) },
                     key: key,
                     validity: now - 86_400...now + Self.placeholderLife
                 ),
-                let identity = Identity(name: "pending", chain: pem, key: key.pem)
+                let identity = TLSIdentity(name: "pending", chain: pem, key: key.pem)
             else { return nil }
             state.key = key
             // Only the latest ones are needed again.
@@ -172,7 +172,7 @@ package final class IssuedCertificates: Sendable {
     }
 }
 
-extension Identity {
+extension TLSIdentity {
     /// A certificate that was ordered; nil when it cannot be used.
     fileprivate init?(issued certificate: IssuedCertificate) {
         self.init(name: certificate.name, chain: Array(certificate.chain.utf8), key: Array(certificate.key.utf8))

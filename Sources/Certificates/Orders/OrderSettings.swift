@@ -8,7 +8,7 @@ struct OrderSettings: Sendable {
     /// The maximum number of bytes read per file, since hook programs may be large.
     private static let sizeMax = 1 << 20
 
-    let section: Certificates
+    let section: ACMESettings
     /// A hash of the section and its files.
     ///
     /// If it changes, the cause of a failure may have been fixed.
@@ -16,7 +16,7 @@ struct OrderSettings: Sendable {
     private let stamps: [FileStamp?]
 
     /// Captures the current settings; blocks on file I/O.
-    init(_ section: Certificates) {
+    init(_ section: ACMESettings) {
         self.section = section
         let files = section.files
         // Taken first, so that a file that changes meanwhile is read again.
@@ -25,20 +25,20 @@ struct OrderSettings: Sendable {
     }
 
     /// Whether the section and its files are unchanged; blocks on file I/O.
-    func isCurrent(_ section: Certificates) -> Bool {
+    func isCurrent(_ section: ACMESettings) -> Bool {
         self.section == section && self.stamps == section.files.map { FileStamp(path: $0) }
     }
 
     func mark(for names: [String]) -> String { Self.mark(self.mark, names) }
 
     private static func mark(_ text: String, _ parts: [String]) -> String {
-        String(Spread.number(([text] + parts).joined(separator: "\n")), radix: 16)
+        String(StableHash.number(([text] + parts).joined(separator: "\n")), radix: 16)
     }
 
     /// Returns a string that changes with a file's content and permissions.
     private static func content(_ path: String) -> String {
-        do throws(FileFailure) {
-            let file = try NamedFile(path: path, sizeMax: self.sizeMax, isRegular: true)
+        do throws(FileReadError) {
+            let file = try FileContents(path: path, sizeMax: self.sizeMax, isRegular: true)
             let hash = Base64.text(of: SHA256.hash(file.bytes), as: .url)
             return "\(file.status.st_mode) \(file.status.st_size) \(hash)"
         } catch {
@@ -47,7 +47,7 @@ struct OrderSettings: Sendable {
     }
 }
 
-extension Certificates {
+extension ACMESettings {
     /// The files that the section names.
     fileprivate var files: [String] {
         let own = [self.authority.authorities, self.account?.keyFile].compactMap(\.self)

@@ -111,7 +111,7 @@ enum RecordExchange {
 
     /// Decodes a pull response; returns nil if it is invalid.
     static func records(of answer: [UInt8]) -> [SharedRecord]? {
-        JSONText.decode([SharedRecord].self, from: answer)
+        CanonicalJSON.decode([SharedRecord].self, from: answer)
     }
 }
 
@@ -153,7 +153,7 @@ struct SharedAccount: Codable, Sendable, Equatable {
     }
 
     /// The thumbprint of the account's public key; nil when the key is not valid.
-    var thumbprint: String? { SigningKey(pem: Array(key.utf8)).map { AccountKey(key: $0, url: url).thumbprint } }
+    var thumbprint: String? { SigningKey(pem: Array(key.utf8)).map { ACMEAccountKey(key: $0, url: url).thumbprint } }
 
     static func subject(_ authority: String) -> String { "account \(authority)" }
 
@@ -196,7 +196,7 @@ struct IssuedCertificate: Codable, Sendable, Equatable {
 
     /// Reads an issued certificate; nil when it does not match this name and this key.
     init?(name: String, chain: [UInt8], key: SigningKey, account: String) {
-        guard let facts = CertificateFacts(pem: chain, key: key), facts.notAfter > facts.notBefore,
+        guard let facts = CertificateMetadata(pem: chain, key: key), facts.notAfter > facts.notBefore,
             Set(facts.names.map(\.text)).isSuperset(of: CertificateJob.names(of: name))
         else { return nil }
         self.name = name
@@ -214,12 +214,12 @@ struct IssuedCertificate: Codable, Sendable, Equatable {
     /// A per-name jitter of up to 5% of the lifetime is subtracted to spread out renewals.
     var renewal: Int {
         let life = max(0, notAfter - notBefore)
-        return notBefore + life * 2 / 3 - life / 20 * Int(Spread.number(name, notAfter) % 1_000) / 1_000
+        return notBefore + life * 2 / 3 - life / 20 * Int(StableHash.number(name, notAfter) % 1_000) / 1_000
     }
 }
 
 /// The state of the current order for a name, or of the last one.
-struct Course: Codable, Sendable, Equatable {
+struct ACMEOrderState: Codable, Sendable, Equatable {
     /// The member that has claimed the job; nil when none has.
     var owner: String?
     var order: String?
@@ -262,7 +262,7 @@ private let usableTimes = -(1 << 40)...(1 << 40)
 extension IssuedCertificate {
     /// Reads the contents of a record; nil when they are not valid.
     init?(record text: [UInt8]) {
-        guard let certificate = JSONText.decode(Self.self, from: text),
+        guard let certificate = CanonicalJSON.decode(Self.self, from: text),
             usableTimes.contains(certificate.notBefore), usableTimes.contains(certificate.notAfter)
         else { return nil }
         self = certificate
@@ -272,15 +272,15 @@ extension IssuedCertificate {
 extension SharedAccount {
     /// Decodes a record; returns nil if it is invalid or a tombstone.
     init?(record text: [UInt8]) {
-        guard let account = JSONText.decode(Self.self, from: text) else { return nil }
+        guard let account = CanonicalJSON.decode(Self.self, from: text) else { return nil }
         self = account
     }
 }
 
-extension Course {
+extension ACMEOrderState {
     /// Reads the contents of a record; nil when they are not valid.
     init?(record text: [UInt8]) {
-        guard let course = JSONText.decode(Self.self, from: text), (0...1 << 40).contains(course.failures),
+        guard let course = CanonicalJSON.decode(Self.self, from: text), (0...1 << 40).contains(course.failures),
             [course.retryAt, course.renewAt].allSatisfy({ $0.map(usableTimes.contains) ?? true })
         else { return nil }
         self = course
@@ -288,7 +288,7 @@ extension Course {
 }
 
 /// A uniformly distributed hash that is identical on every node.
-enum Spread {
+enum StableHash {
     static func number(_ text: String, _ number: Int = 0) -> UInt64 {
         SHA256.hash(Array("\(text) \(number)".utf8)).prefix(8).reduce(0) { $0 << 8 | UInt64($1) }
     }

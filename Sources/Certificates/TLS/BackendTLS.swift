@@ -19,7 +19,7 @@ package final class BackendTLS: Sendable, ExpiringFiles {
 
     /// The TLS state loaded from one version of the files.
     package struct Snapshot: Sendable {
-        let identity: Identity?
+        let identity: TLSIdentity?
         let authorities: [NIOSSLCertificate]?
         /// Trust anchors for custom verification.
         ///
@@ -64,7 +64,7 @@ package final class BackendTLS: Sendable, ExpiringFiles {
     }
 
     /// The client certificate presented to backends, if any.
-    package var identity: Identity? { self.present.withLockedValue { $0.identity } }
+    package var identity: TLSIdentity? { self.present.withLockedValue { $0.identity } }
 
     /// The TLS context of new connections.
     package var context: NIOSSLContext { self.present.withLockedValue { $0.context } }
@@ -112,7 +112,7 @@ package final class BackendTLS: Sendable, ExpiringFiles {
         if let anchors = present.anchors {
             return try NIOSSLClientHandler(context: context, serverHostname: asked) { chain, promise in
                 // NIOSSL verifies IP addresses itself.
-                let isNamed = asked.map { ServerNames([chain.first?.alternativeHostNames ?? []]).index(for: $0) != nil }
+                let isNamed = asked.map { ServerNameIndex([chain.first?.alternativeHostNames ?? []]).index(for: $0) != nil }
                 let isGood = isNamed != false && anchors.verify(chain, for: .server)
                 promise.succeed(isGood ? .certificateVerified : .failed)
             }
@@ -124,7 +124,7 @@ package final class BackendTLS: Sendable, ExpiringFiles {
         return try NIOSSLClientHandler._makeSSLClientHandler(context: context, serverHostname: name) {
             certificate,
             channel in
-            ServerNames([certificate.alternativeHostNames]).index(for: name) != nil
+            ServerNameIndex([certificate.alternativeHostNames]).index(for: name) != nil
                 ? channel.eventLoop.makeSucceededVoidFuture()
                 : channel.eventLoop.makeFailedFuture(NIOSSLExtraError.failedToValidateHostname)
         }
@@ -133,8 +133,8 @@ package final class BackendTLS: Sendable, ExpiringFiles {
     package func expiryNotices(at now: Int) -> [String] {
         let present = self.present.withLockedValue { $0 }
         let place = self.configured.authorities ?? self.configured.supplied?.name
-        return (present.identity.map { ExpiryNotice.texts($0.files.certificate, $0.chain, at: now) } ?? [])
-            + ExpiryNotice.texts(place ?? "", present.authorities ?? [], at: now)
+        return (present.identity.map { ExpiryWarning.texts($0.files.certificate, $0.chain, at: now) } ?? [])
+            + ExpiryWarning.texts(place ?? "", present.authorities ?? [], at: now)
     }
 
     /// Logs the reason if an established backend connection ended because of TLS.
@@ -169,8 +169,8 @@ package final class BackendTLS: Sendable, ExpiringFiles {
     private static func load(_ configured: Pool.TLS, previous: Snapshot?) throws -> Snapshot {
         // Inline certificates change only with the settings.
         if configured.supplied != nil, let previous { return previous }
-        let identity = try configured.certificate.map { try Identity($0) } ?? configured.supplied?.identity
-        let authorities = try configured.authorities.map { try Identity.chain(of: $0) } ?? configured.supplied?.anchors
+        let identity = try configured.certificate.map { try TLSIdentity($0) } ?? configured.supplied?.identity
+        let authorities = try configured.authorities.map { try TLSIdentity.chain(of: $0) } ?? configured.supplied?.anchors
         let isSame =
             switch (previous?.identity, identity) {
             case (nil, nil): true
@@ -178,7 +178,7 @@ package final class BackendTLS: Sendable, ExpiringFiles {
             default: false
             }
         // Stat the bundle before NIOSSL reads it, so that the next check notices a change in between.
-        let systemStamp = configured.usesSystem ? SystemAuthorities.path.flatMap { FileStamp(path: $0) } : nil
+        let systemStamp = configured.usesSystem ? SystemTrustStore.path.flatMap { FileStamp(path: $0) } : nil
         if let previous, isSame, previous.authorities == authorities, previous.systemStamp == systemStamp {
             return previous
         }
@@ -198,7 +198,7 @@ package final class BackendTLS: Sendable, ExpiringFiles {
 
     private static func context(
         _ configured: Pool.TLS,
-        identity: Identity?,
+        identity: TLSIdentity?,
         authorities: [NIOSSLCertificate]?,
         protocols: [String]
     ) throws -> NIOSSLContext {
@@ -217,7 +217,7 @@ package final class BackendTLS: Sendable, ExpiringFiles {
         do {
             return try NIOSSLContext(configuration: tls)
         } catch  where configured.verifies && authorities == nil {
-            throw TLSFault("tls", "cannot read the system CA store; install ca-certificates or set ca")
+            throw TLSFileError("tls", "cannot read the system CA store; install ca-certificates or set ca")
         }
     }
 }
@@ -265,14 +265,14 @@ extension Pool.TLS {
     /// The files to watch, including the system CA bundle if it is used.
     fileprivate var files: [String] {
         [
-            self.usesSystem ? SystemAuthorities.path : self.authorities, self.certificate?.certificate,
+            self.usesSystem ? SystemTrustStore.path : self.authorities, self.certificate?.certificate,
             self.certificate?.key,
         ].compactMap(\.self)
     }
 }
 
 /// Locates the system's CA bundle.
-enum SystemAuthorities {
+enum SystemTrustStore {
     /// The bundle paths of Linux distributions, in NIOSSL's search order.
     private static let places = [
         "/etc/ssl/certs/ca-certificates.crt",  // Debian, Ubuntu, Arch, Alpine

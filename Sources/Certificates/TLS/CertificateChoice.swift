@@ -1,33 +1,33 @@
 package import HTTPWire
 
 /// Selects a listener's certificate for a client: the first that matches the SNI name and has a supported key type.
-package final class CertificateChoice: Sendable {
+package final class CertificateSelector: Sendable {
     private let names: [[String]]
-    private let kinds: [KeyKinds]
-    private let all: ServerNames
+    private let kinds: [CertificateKeyTypes]
+    private let all: ServerNameIndex
     /// A name index per key type; empty if all certificates have the same type.
-    private let byKind: [(kind: KeyKinds, names: ServerNames)]
+    private let byKind: [(kind: CertificateKeyTypes, names: ServerNameIndex)]
     /// The key types that the listener's TLS 1.2 cipher suites allow.
-    private let kindsOfTLS12: KeyKinds
+    private let kindsOfTLS12: CertificateKeyTypes
 
     /// Creates a selector for two or more certificates.
     ///
     /// `ciphers` are the listener's TLS 1.2 suites.
-    convenience init(_ identities: [Identity], ciphers: [String]) {
+    convenience init(_ identities: [TLSIdentity], ciphers: [String]) {
         self.init(identities.map { ($0.names, $0.keyKind) }, ciphers: ciphers)
     }
 
     /// Creates a selector from the certificates' names and key types.
-    init(_ certificates: [(names: [String], kind: KeyKinds)], ciphers: [String]) {
+    init(_ certificates: [(names: [String], kind: CertificateKeyTypes)], ciphers: [String]) {
         let (names, kinds) = (certificates.map(\.names), certificates.map(\.kind))
         self.names = names
         self.kinds = kinds
-        self.all = ServerNames(names)
+        self.all = ServerNameIndex(names)
         let present = Set(kinds)
         self.byKind =
             present.count < 2
-            ? [] : present.map { kind in (kind, ServerNames(zip(names, kinds).map { $1 == kind ? $0 : [] })) }
-        self.kindsOfTLS12 = ciphers.reduce(into: KeyKinds()) { kinds, suite in
+            ? [] : present.map { kind in (kind, ServerNameIndex(zip(names, kinds).map { $1 == kind ? $0 : [] })) }
+        self.kindsOfTLS12 = ciphers.reduce(into: CertificateKeyTypes()) { kinds, suite in
             kinds.formUnion(suite.contains("ECDSA") ? [.ecdsa, .ed25519] : .rsa)
         }
     }
@@ -57,20 +57,20 @@ package final class CertificateChoice: Sendable {
     /// Whether `host` is covered by another certificate but not by the one at `index`.
     package func isElsewhere(_ host: String, than place: Int) -> Bool {
         guard let first = self.all.index(for: host), first != place else { return false }
-        return ServerNames([self.names[place]]).index(for: host) == nil
+        return ServerNameIndex([self.names[place]]).index(for: host) == nil
     }
 }
 
 /// The certificate that was selected for a connection by SNI.
-package struct ShownCertificate {
-    let choice: CertificateChoice
+package struct PresentedCertificate {
+    let choice: CertificateSelector
     /// The index in the listener's certificates.
     let place: Int
     /// The last host checked, cached because most connections request only one.
     private var lastHost: [UInt8] = []
     private var isLastElsewhere = false
 
-    package init(_ choice: CertificateChoice, place: Int) {
+    package init(_ choice: CertificateSelector, place: Int) {
         self.choice = choice
         self.place = place
     }

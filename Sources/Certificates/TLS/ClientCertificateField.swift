@@ -2,7 +2,7 @@ import Cryptography
 package import NIOSSL
 
 /// Formats a verified client certificate as an Envoy-compatible `X-Forwarded-Client-Cert` value.
-package enum ClientCertificateField {
+package enum ClientCertificateHeader {
     /// The maximum number of subject alternative names of each type.
     private static let namesMax = 16
     /// Names are truncated to this many bytes.

@@ -2,7 +2,7 @@ import Cryptography
 import NIOSSL
 
 /// Builds log warnings for certificates and CRLs that expire soon.
-enum ExpiryNotice {
+enum ExpiryWarning {
     /// The longest warning period in seconds.
     ///
     /// A 90-day certificate is normally renewed with twice this time left.
@@ -13,7 +13,7 @@ enum ExpiryNotice {
     /// Times are Unix seconds. Short lifetimes get a shorter warning period, since they are renewed later.
     static func text(_ name: String, from begin: Int, to end: Int, at now: Int) -> String? {
         guard begin <= now, now <= end, end - now < min(self.longest, (end - begin) / 5) else { return nil }
-        return "\(name) expires on \(CalendarDay.text(end)); renew it"
+        return "\(name) expires on \(UTCDateFormat.text(end)); renew it"
     }
 
     static func texts(_ path: String, _ certificates: [NIOSSLCertificate], at now: Int) -> [String] {
@@ -41,10 +41,10 @@ extension NIOSSLCertificate {
     }
 }
 
-extension RevocationLists.Authority {
+extension CRLStore.CAStatus {
     /// Returns the expiry warning for this CA's CRLs, if any.
     func notice(_ path: String, at now: Int) -> String? {
         guard let end = self.end, end < .max else { return nil }
-        return ExpiryNotice.text("\(path): the CRL of \(self.name)", from: self.begin, to: end, at: now)
+        return ExpiryWarning.text("\(path): the CRL of \(self.name)", from: self.begin, to: end, at: now)
     }
 }

@@ -11,18 +11,18 @@ package struct FileContent: Sendable {
     /// Reads a file; blocks, so never on an event loop.
     ///
     /// - Throws: ``TLSFault`` when it cannot be read or is too large.
-    package init(path: String, sizeMax: Int = Self.sizeMax) throws(TLSFault) {
-        do throws(FileFailure) {
+    package init(path: String, sizeMax: Int = Self.sizeMax) throws(TLSFileError) {
+        do throws(FileReadError) {
             // Only a regular file will do, since files in use are read several times.
-            let file = try NamedFile(path: path, sizeMax: sizeMax, isRegular: true)
+            let file = try FileContents(path: path, sizeMax: sizeMax, isRegular: true)
             self.bytes = file.bytes
             self.stamp = FileStamp(file.status)
         } catch {
-            guard case .system(let code) = error else { throw TLSFault(path, "is not a regular file; check the path") }
+            guard case .system(let code) = error else { throw TLSFileError(path, "is not a regular file; check the path") }
             throw .unreadable(path, code)
         }
         guard self.bytes.count <= sizeMax else {
-            throw TLSFault(path, "is larger than \(sizeMax >> 20) MiB; use a smaller file")
+            throw TLSFileError(path, "is larger than \(sizeMax >> 20) MiB; use a smaller file")
         }
     }
 }

@@ -4,7 +4,7 @@ import HTTPWire
 import NIOSSL
 
 /// A certificate with its chain and its key, read from its files.
-package struct Identity: Sendable {
+package struct TLSIdentity: Sendable {
     /// The source files.
     package let files: CertificateFiles
     let chain: [NIOSSLCertificate]
@@ -15,12 +15,12 @@ package struct Identity: Sendable {
     var names: [String]
     /// The expiry in Unix seconds.
     package let notAfter: Int
-    let keyKind: KeyKinds
+    let keyKind: CertificateKeyTypes
 
     /// Reads the files; blocks.
     ///
     /// - Throws: ``TLSFault`` when a file is unusable or the key is another certificate's.
-    init(_ files: CertificateFiles) throws(TLSFault) {
+    init(_ files: CertificateFiles) throws(TLSFileError) {
         self.files = files
         self.chain = try Self.chain(of: files.certificate)
         self.key = try Self.key(of: files.key)
@@ -54,7 +54,7 @@ package struct Identity: Sendable {
     }
 
     /// Reads the certificates of a PEM file, which must contain at least one.
-    static func chain(of path: String) throws(TLSFault) -> [NIOSSLCertificate] {
+    static func chain(of path: String) throws(TLSFileError) -> [NIOSSLCertificate] {
         let content = try FileContent(path: path)
         let chain = (try? NIOSSLCertificate.fromPEMBytes(content.bytes)) ?? []
         guard !chain.isEmpty else { throw self.noCertificate(path) }
@@ -62,21 +62,21 @@ package struct Identity: Sendable {
     }
 
     /// The private key of a PEM file.
-    static func key(of path: String) throws(TLSFault) -> NIOSSLPrivateKey {
+    static func key(of path: String) throws(TLSFileError) -> NIOSSLPrivateKey {
         let content = try FileContent(path: path)
         guard let key = try? NIOSSLPrivateKey(bytes: content.bytes, format: .pem) else {
-            throw TLSFault(path, "contains no readable PEM private key; use one without a passphrase")
+            throw TLSFileError(path, "contains no readable PEM private key; use one without a passphrase")
         }
         return key
     }
 
-    private static func noCertificate(_ path: String) -> TLSFault {
-        TLSFault(path, "contains no PEM certificate; it needs a complete -----BEGIN CERTIFICATE----- block")
+    private static func noCertificate(_ path: String) -> TLSFileError {
+        TLSFileError(path, "contains no PEM certificate; it needs a complete -----BEGIN CERTIFICATE----- block")
     }
 
     /// Verifies that the key matches the certificate by building a TLS context from both.
-    private func checkThatKeyBelongs() throws(TLSFault) {
-        let fault = TLSFault(
+    private func checkThatKeyBelongs() throws(TLSFileError) {
+        let fault = TLSFileError(
             self.files.key,
             "does not match the certificate in \(self.files.certificate); use that certificate's private key"
         )
@@ -91,24 +91,24 @@ package struct Identity: Sendable {
     var sources: [NIOSSLCertificateSource] { self.chain.map { .certificate($0) } }
 
     /// Whether names, certificates and key are the same, whatever files they are in.
-    func isSame(as other: Identity) -> Bool {
+    func isSame(as other: TLSIdentity) -> Bool {
         self.names == other.names && self.chain == other.chain && self.key == other.key
     }
 
     /// Returns an error if a certificate is expired or not yet valid.
     ///
     /// Times are Unix seconds.
-    static func fault(_ path: String, from notBefore: Int, to notAfter: Int, at now: Int) -> TLSFault? {
-        if now > notAfter { return TLSFault(path, "expired on \(CalendarDay.text(notAfter)); renew it") }
+    static func fault(_ path: String, from notBefore: Int, to notAfter: Int, at now: Int) -> TLSFileError? {
+        if now > notAfter { return TLSFileError(path, "expired on \(UTCDateFormat.text(notAfter)); renew it") }
         if now < notBefore {
-            return TLSFault(path, "is not valid before \(CalendarDay.text(notBefore)); wait, or set the clock")
+            return TLSFileError(path, "is not valid before \(UTCDateFormat.text(notBefore)); wait, or set the clock")
         }
         return nil
     }
 }
 
 extension NIOSSLCertificate {
-    fileprivate var keyKind: KeyKinds { KeyKinds(publicKey: (try? self.extractPublicKey().toSPKIBytes()) ?? []) }
+    fileprivate var keyKind: CertificateKeyTypes { CertificateKeyTypes(publicKey: (try? self.extractPublicKey().toSPKIBytes()) ?? []) }
 
     /// The lowercase DNS subject alternative names, which alone identify the host (RFC 9525).
     var alternativeHostNames: [String] {
@@ -132,13 +132,13 @@ extension NIOSSLCertificate {
     }
 }
 
-extension SuppliedTrust {
+extension SuppliedBackendTLS {
     /// The client certificate presented to backends, if any.
-    var identity: Identity? {
-        get throws(TLSFault) {
+    var identity: TLSIdentity? {
+        get throws(TLSFileError) {
             guard let certificate = self.certificate else { return nil }
-            guard let identity = Identity(certificate) else {
-                throw TLSFault(self.name, "needs a PEM certificate and its matching key; correct it")
+            guard let identity = TLSIdentity(certificate) else {
+                throw TLSFileError(self.name, "needs a PEM certificate and its matching key; correct it")
             }
             return identity
         }
@@ -146,10 +146,10 @@ extension SuppliedTrust {
 
     /// The trusted CA certificates, if any.
     var anchors: [NIOSSLCertificate]? {
-        get throws(TLSFault) {
+        get throws(TLSFileError) {
             guard let text = self.authorities else { return nil }
             guard let all = try? NIOSSLCertificate.fromPEMBytes(text), !all.isEmpty else {
-                throw TLSFault(self.name, "contains no PEM CA certificate; correct it")
+                throw TLSFileError(self.name, "contains no PEM CA certificate; correct it")
             }
             return all
         }

@@ -11,13 +11,13 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
     private let present: NIOLockedValueBox<Snapshot>
     /// The ACME certificates and challenge responses.
     package let issued: IssuedCertificates
-    private let told: NIOLockedValueBox<ToldReasons>
+    private let told: NIOLockedValueBox<RepeatedLogThrottle>
 
     /// The TLS state loaded from one version of the files.
     package struct Snapshot: Sendable {
-        let identities: [Identity]
+        let identities: [TLSIdentity]
         /// The parsed inline certificates by name, so that changing one among thousands parses only that one.
-        var supplied: [String: (source: SuppliedCertificate, identity: Identity)] = [:]
+        var supplied: [String: (source: SuppliedCertificate, identity: TLSIdentity)] = [:]
         let authorities: [NIOSSLCertificate]
         /// Trust anchors for custom verification.
         ///
@@ -26,14 +26,14 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
         /// Trust anchors for HTTP/3 clients, which bypass NIOSSL; nil without HTTP/3 or client certificates.
         let quicAnchors: TrustAnchors?
         /// The CRLs of the client CAs, if configured.
-        var revocations: RevocationLists?
+        var revocations: CRLStore?
         package let context: NIOSSLContext
         /// The names of all certificates.
         ///
         /// Set only if unknown SNI names are rejected.
-        let known: ServerNames?
+        let known: ServerNameIndex?
         /// Chooses among the certificates by the client's ClientHello; nil where there is only one.
-        package let choice: CertificateChoice?
+        package let choice: CertificateSelector?
         /// The TLS contexts of ``CertificateChoice/alternatives``, by certificate index.
         package let others: [Int: NIOSSLContext]
         /// The ``IssuedCertificates/generation`` that this snapshot was built from.
@@ -76,7 +76,7 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
         self.issued = issued
         self.watch = NIOLockedValueBox(FileWatch(configured.files))
         // Keep the throttle, since a reload reports file problems itself.
-        self.told = previous?.told ?? NIOLockedValueBox(ToldReasons(interval: 3_600))
+        self.told = previous?.told ?? NIOLockedValueBox(RepeatedLogThrottle(interval: 3_600))
         let before = previous?.snapshot
         let isSame = previous?.configured == configured
         self.present = NIOLockedValueBox(try Self.load(configured, issued, previous: before, isReusable: isSame))
@@ -128,8 +128,8 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
 
     /// The subject of a client's certificate, and its value of `X-Forwarded-Client-Cert`.
     package func describe(client certificate: NIOSSLCertificate) -> (subject: String, field: [UInt8]) {
-        let subject = SubjectText.text(der: (try? certificate.toDERBytes()) ?? [])
-        let field = ClientCertificateField.value(of: certificate, own: self.onlyCertificate, subject: subject)
+        let subject = SubjectFormatter.text(der: (try? certificate.toDERBytes()) ?? [])
+        let field = ClientCertificateHeader.value(of: certificate, own: self.onlyCertificate, subject: subject)
         return (subject, Array(field.utf8))
     }
 
@@ -146,9 +146,9 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
     package func expiryNotices(at now: Int) -> [String] {
         let present = self.present.withLockedValue { $0 }
         var notices = present.identities.prefix(self.configured.certificates.count)
-            .flatMap { ExpiryNotice.texts($0.files.certificate, $0.chain, at: now) }
+            .flatMap { ExpiryWarning.texts($0.files.certificate, $0.chain, at: now) }
         guard let clients = self.configured.clientCertificates else { return notices }
-        notices += ExpiryNotice.texts(clients.authorities, present.authorities, at: now)
+        notices += ExpiryWarning.texts(clients.authorities, present.authorities, at: now)
         let lists = present.revocations?.authorities ?? []
         return notices + lists.compactMap { $0.notice(clients.revocations ?? "", at: now) }
     }
@@ -162,7 +162,7 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
     }
 
     /// Certificates in use, in the configuration's order.
-    package var identities: [Identity] { self.present.withLockedValue { $0.identities } }
+    package var identities: [TLSIdentity] { self.present.withLockedValue { $0.identities } }
 
     /// The listener's only certificate, or nil if SNI selects among several.
     package var onlyCertificate: NIOSSLCertificate? {
@@ -184,10 +184,10 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
         Self.automaticNames(self.configured, beside: self.identities.prefix(self.configured.certificates.count))
     }
 
-    private static func automaticNames(_ configured: Listener.TLS, beside files: ArraySlice<Identity>) -> [String] {
+    private static func automaticNames(_ configured: Listener.TLS, beside files: ArraySlice<TLSIdentity>) -> [String] {
         let names = files.map(\.names) + configured.supplied.map(\.hosts)
         guard !names.isEmpty, !configured.automatic.isEmpty else { return configured.automatic }
-        let covered = ServerNames(names)
+        let covered = ServerNameIndex(names)
         return configured.automatic.filter { together in
             CertificateJob.names(of: together).contains { name in
                 // A wildcard is not a host name, so compare it literally.
@@ -206,15 +206,15 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
         isReusable: Bool
     ) throws -> Snapshot {
         let changes = issued.changes
-        var identities: [Identity] = []
-        for files in configured.certificates { identities.append(try Identity(files)) }
+        var identities: [TLSIdentity] = []
+        for files in configured.certificates { identities.append(try TLSIdentity(files)) }
         identities += issued.identities(for: self.automaticNames(configured, beside: identities[...]))
-        var supplied: [String: (source: SuppliedCertificate, identity: Identity)] = [:]
-        var named: [Identity] = []
+        var supplied: [String: (source: SuppliedCertificate, identity: TLSIdentity)] = [:]
+        var named: [TLSIdentity] = []
         for source in configured.supplied {
             let known = previous?.supplied[source.name]
             let isKnown = known?.source.chain == source.chain && known?.source.key == source.key
-            guard var identity = isKnown ? known?.identity : Identity(source) else { continue }
+            guard var identity = isKnown ? known?.identity : TLSIdentity(source) else { continue }
             supplied[source.name] = (source, identity)
             if source.hosts.isEmpty {
                 identities.insert(identity, at: configured.certificates.count)
@@ -226,8 +226,8 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
         // The first certificate is the default. External sources may not have supplied any name yet.
         if identities.isEmpty { identities += [issued.nameless].compactMap(\.self) }
         identities += named
-        let authorities = try configured.clientCertificates.map { try Identity.chain(of: $0.authorities) } ?? []
-        let revocations = try configured.clientCertificates.flatMap { try RevocationLists($0, authorities) }
+        let authorities = try configured.clientCertificates.map { try TLSIdentity.chain(of: $0.authorities) } ?? []
+        let revocations = try configured.clientCertificates.flatMap { try CRLStore($0, authorities) }
         if var previous, isReusable, previous.authorities == authorities, previous.identities.count == identities.count,
             zip(previous.identities, identities).allSatisfy({ $0.isSame(as: $1) })
         {
@@ -238,7 +238,7 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
         let depth = configured.clientCertificates?.depth
         let known =
             configured.refusesUnknownNames ? identities.map { $0.names + ($0.chain.first?.addresses ?? []) } : nil
-        let choice = identities.count > 1 ? CertificateChoice(identities, ciphers: configured.ciphers) : nil
+        let choice = identities.count > 1 ? CertificateSelector(identities, ciphers: configured.ciphers) : nil
         var others: [Int: NIOSSLContext] = [:]
         for place in choice?.alternatives ?? [] {
             others[place] = try self.context(configured, identities: [identities[place]], authorities: authorities)
@@ -252,7 +252,7 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
                 ? TrustAnchors(authorities, isNeeded: true, depth: depth) : nil,
             revocations: revocations,
             context: try self.context(configured, identities: identities, authorities: authorities),
-            known: known.map { ServerNames($0) },
+            known: known.map { ServerNameIndex($0) },
             choice: choice,
             others: others,
             changes: changes
@@ -261,10 +261,10 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
 
     private static func context(
         _ configured: Listener.TLS,
-        identities: [Identity],
+        identities: [TLSIdentity],
         authorities: [NIOSSLCertificate]
     ) throws -> NIOSSLContext {
-        guard let first = identities.first else { throw TLSFault("", "a listener needs a certificate") }
+        guard let first = identities.first else { throw TLSFileError("", "a listener needs a certificate") }
         var tls = TLSConfiguration.makeServerConfiguration(
             certificateChain: first.sources,
             privateKey: .privateKey(first.key)
@@ -281,7 +281,7 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
             tls.sendCANameList = true
         }
         if identities.count > 1 {
-            let names = ServerNames(identities.map(\.names))
+            let names = ServerNameIndex(identities.map(\.names))
             let overrides = identities.map { identity in
                 var override = NIOSSLContextConfigurationOverride()
                 override.certificateChain = identity.sources
@@ -310,7 +310,7 @@ enum TLSSettings {
     static let curves: [NIOTLSCurve] = [.x25519_MLKEM768, .x25519, .secp256r1, .secp384r1]
 }
 
-extension TLSMinimum {
+extension MinimumTLSVersion {
     /// The corresponding NIOSSL version.
     var version: TLSVersion {
         switch self {

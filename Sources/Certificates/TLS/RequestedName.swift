@@ -3,10 +3,10 @@ import Base
 import HTTPWire
 
 /// Derives the SNI name for backends configured with `server_name: ${host}`.
-package enum RequestedName {
+package enum BackendSNI {
     /// Returns the `Host` of an outgoing request head, or nil if it is missing or an IP address.
     package static func inHead(_ head: UnsafeRawBufferPointer) -> String? {
-        FieldLines.list(of: "host", in: head).flatMap { self.ofHost(String(decoding: $0, as: UTF8.self)) }
+        HeaderLines.list(of: "host", in: head).flatMap { self.ofHost(String(decoding: $0, as: UTF8.self)) }
     }
 
     /// Strips the port and trailing dot from a host; returns nil for an IP address.
@@ -14,6 +14,6 @@ package enum RequestedName {
         var name = host.lowercased()
         if let colon = name.lastIndex(of: ":") { name.removeSubrange(colon...) }
         if name.hasSuffix(".") { name.removeLast() }
-        return Names.isDomain(name) && ScopedAddress(v4: name) == nil ? name : nil
+        return NameSyntax.isDomain(name) && ScopedAddress(v4: name) == nil ? name : nil
     }
 }

@@ -3,29 +3,29 @@ import Cryptography
 import NIOSSL
 
 /// Loads and validates CRL files.
-extension RevocationLists {
+extension CRLStore {
     /// The size limit in bytes.
     ///
     /// CRLs with a million entries take about 64 MB in PEM.
     private static let sizeMax = 64 << 20
 
     /// Loads a listener's CRL file, or returns nil if none is configured; blocks.
-    init?(_ clients: Listener.ClientCertificates, _ authorities: [NIOSSLCertificate]) throws(TLSFault) {
+    init?(_ clients: Listener.ClientCertificates, _ authorities: [NIOSSLCertificate]) throws(TLSFileError) {
         guard let path = clients.revocations else { return nil }
         try self.init(path: path, authorities, of: clients.authorities)
     }
 
-    private init(path: String, _ authorities: [NIOSSLCertificate], of file: String) throws(TLSFault) {
+    private init(path: String, _ authorities: [NIOSSLCertificate], of file: String) throws(TLSFileError) {
         let content = try FileContent(path: path, sizeMax: Self.sizeMax)
         do throws(Fault) {
             try self.init(content.bytes, of: authorities.compactMap { try? $0.toDERBytes() })
         } catch {
             switch error {
             case .noList:
-                throw TLSFault(path, "contains no CRL; use PEM (X509 CRL) or DER format")
+                throw TLSFileError(path, "contains no CRL; use PEM (X509 CRL) or DER format")
             case .stranger(let issuer):
                 let remedy = "add that CA's certificate to the file"
-                throw TLSFault(path, "no CA in \(file) signed the CRL of \(issuer); \(remedy)")
+                throw TLSFileError(path, "no CA in \(file) signed the CRL of \(issuer); \(remedy)")
             }
         }
     }
@@ -33,11 +33,11 @@ extension RevocationLists {
     /// Reports partial CRLs and CAs without a valid CRL.
     ///
     /// Throws if the file cannot be loaded.
-    static func problems(of path: String, authorities file: String, now: Int, isStrict: Bool) throws(TLSFault)
+    static func problems(of path: String, authorities file: String, now: Int, isStrict: Bool) throws(TLSFileError)
         -> [FileProblem]
     {
         // Errors in the CA file are reported when that file is checked.
-        guard let authorities = try? Identity.chain(of: file) else { return [] }
+        guard let authorities = try? TLSIdentity.chain(of: file) else { return [] }
         let lists = try Self(path: path, authorities, of: file)
         return lists.authorities.flatMap { authority in
             let limits = authority.limits.map { limit in
@@ -59,7 +59,7 @@ extension RevocationLists {
     }
 }
 
-extension RevocationLists.Authority {
+extension CRLStore.CAStatus {
     /// Returns why all clients of this CA are rejected, or nil if they are not.
     fileprivate func refusal(at now: Int) -> String? {
         guard self.end ?? 0 < now else { return nil }
@@ -69,7 +69,7 @@ extension RevocationLists.Authority {
         }
         let fault =
             if let end = self.end {
-                "the CRL of \(self.name) expired on \(CalendarDay.text(end))"
+                "the CRL of \(self.name) expired on \(UTCDateFormat.text(end))"
             } else {
                 "there is no \(self.limits.isEmpty ? "" : "full ")CRL of \(self.name)"
             }
@@ -77,7 +77,7 @@ extension RevocationLists.Authority {
     }
 }
 
-extension RevocationLists.Limit {
+extension CRLStore.Limitation {
     /// Describes how the CRL's scope is limited.
     fileprivate var text: String {
         switch self {

@@ -1,7 +1,7 @@
 import Base
 
 /// Looks up a certificate by SNI name: first an exact match, then a wildcard match.
-struct ServerNames: Sendable, Equatable {
+struct ServerNameIndex: Sendable, Equatable {
     private var exact: [String: Int] = [:]
     /// Indices by what follows `*.` in a wildcard.
     private var wildcards: [String: Int] = [:]

@@ -1,7 +1,7 @@
 import Cryptography
 
 /// Formats a certificate's subject per RFC 2253, most specific part first, as OpenSSL and Envoy do.
-package enum SubjectText {
+package enum SubjectFormatter {
     /// Subjects are truncated to this many bytes.
     private static let sizeMax = 4_096
 

@@ -1,7 +1,7 @@
 import Glibc
 
 /// Why a file cannot be used for TLS, and what to do about it.
-package struct TLSFault: Error, Sendable, Equatable, CustomStringConvertible {
+package struct TLSFileError: Error, Sendable, Equatable, CustomStringConvertible {
     let file: String
     /// A one-line message without the file name.
     let text: String
@@ -15,7 +15,7 @@ package struct TLSFault: Error, Sendable, Equatable, CustomStringConvertible {
     package var description: String { "\(self.file): \(self.text)" }
 
     /// Returns the error, with a remedy, for a failed read with this errno.
-    static func unreadable(_ file: String, _ code: CInt) -> TLSFault {
+    static func unreadable(_ file: String, _ code: CInt) -> TLSFileError {
         let remedy =
             switch code {
             case EACCES: "let the user that apus runs as read it"
@@ -23,12 +23,12 @@ package struct TLSFault: Error, Sendable, Equatable, CustomStringConvertible {
             case ENFILE: "allow this host more open files (sysctl fs.file-max)"
             default: "check the path"
             }
-        return TLSFault(file, "cannot be read: \(String(cString: strerror(code))); \(remedy)")
+        return TLSFileError(file, "cannot be read: \(String(cString: strerror(code))); \(remedy)")
     }
 }
 
 /// Formats dates in UTC for messages.
-enum CalendarDay {
+enum UTCDateFormat {
     /// Formats Unix seconds like `2026-11-26 00:12 UTC`.
     static func text(_ seconds: Int) -> String {
         var seconds = time_t(seconds)

@@ -5,7 +5,7 @@ import Glibc
 import NIOSSL
 
 /// Checks the files that a configuration names for TLS.
-package enum TLSFileCheck {
+package enum TLSFileValidator {
     /// Validates a TLS file.
     ///
     /// - Parameters:
@@ -15,7 +15,7 @@ package enum TLSFileCheck {
     ///     starting node only warns, since it has other certificates to serve.
     /// - Returns: The problems, each with its remedy.
     package static func problems(of file: ConfiguredFile, now: Int, isStrict: Bool) -> [FileProblem] {
-        do throws(TLSFault) {
+        do throws(TLSFileError) {
             switch file {
             case .certificate(let path):
                 return try self.faults(of: path, now: now, isStrict: isStrict)
@@ -23,7 +23,7 @@ package enum TLSFileCheck {
             case .authorities(let path):
                 return try self.faults(of: path, now: now, isStrict: false)
             case .revocations(let path, let authorities):
-                return try RevocationLists.problems(of: path, authorities: authorities, now: now, isStrict: isStrict)
+                return try CRLStore.problems(of: path, authorities: authorities, now: now, isStrict: isStrict)
             case .suppliedCertificate(let supplied):
                 return self.problems(of: supplied, now: now)
             case .suppliedTrust(let supplied):
@@ -34,11 +34,11 @@ package enum TLSFileCheck {
                 return []
             case .key(let path, let certificate):
                 // Errors in the certificate are reported when its file is checked.
-                guard (try? Identity.chain(of: certificate)) != nil else {
-                    _ = try Identity.key(of: path)
+                guard (try? TLSIdentity.chain(of: certificate)) != nil else {
+                    _ = try TLSIdentity.key(of: path)
                     return []
                 }
-                _ = try Identity(CertificateFiles(certificate: certificate, key: path))
+                _ = try TLSIdentity(CertificateFiles(certificate: certificate, key: path))
                 return FileStamp(path: path)?.isReadableByAll == true
                     ? [FileProblem("\(path): private key is world-readable; run chmod o-r on it", isWarning: true)]
                     : []
@@ -49,8 +49,8 @@ package enum TLSFileCheck {
     }
 
     /// Checks the validity period of each certificate in a file.
-    private static func faults(of path: String, now: Int, isStrict: Bool) throws(TLSFault) -> [FileProblem] {
-        let chain = try Identity.chain(of: path)
+    private static func faults(of path: String, now: Int, isStrict: Bool) throws(TLSFileError) -> [FileProblem] {
+        let chain = try TLSIdentity.chain(of: path)
         var problems: [FileProblem] = []
         for (index, certificate) in chain.enumerated() {
             guard let text = certificate.ageFault(path, at: now)?.text else { continue }
@@ -60,8 +60,8 @@ package enum TLSFileCheck {
     }
 
     /// Checks that a chain starts with the leaf and that each certificate is followed by its issuer.
-    private static func orderFaults(of path: String, isStrict: Bool) throws(TLSFault) -> [FileProblem] {
-        let chain = try Identity.chain(of: path)
+    private static func orderFaults(of path: String, isStrict: Bool) throws(TLSFileError) -> [FileProblem] {
+        let chain = try TLSIdentity.chain(of: path)
         let issuers = chain.map(\.issuerName)
         // The leaf is the one that has issued none of the others.
         let leaf = chain.firstIndex { one in
@@ -88,17 +88,17 @@ package enum TLSFileCheck {
 
 extension NIOSSLCertificate {
     /// Returns an error if the certificate is expired or not yet valid.
-    fileprivate func ageFault(_ path: String, at now: Int) -> TLSFault? {
-        Identity.fault(path, from: Int(self.notValidBefore), to: Int(self.notValidAfter), at: now)
+    fileprivate func ageFault(_ path: String, at now: Int) -> TLSFileError? {
+        TLSIdentity.fault(path, from: Int(self.notValidBefore), to: Int(self.notValidAfter), at: now)
     }
 }
 
-extension TLSFileCheck {
+extension TLSFileValidator {
     private static func problems(of supplied: SuppliedCertificate, now: Int) -> [FileProblem] {
-        guard let identity = Identity(supplied), let leaf = identity.chain.first else {
+        guard let identity = TLSIdentity(supplied), let leaf = identity.chain.first else {
             return [FileProblem("is not used: it needs a PEM certificate and its matching key")]
         }
-        let names = ServerNames([identity.names])
+        let names = ServerNameIndex([identity.names])
         var texts = supplied.hosts.filter { !identity.names.contains($0) && names.index(for: $0) == nil }
             .map { "does not cover \($0), so browsers will reject it" }
         if !leaf.isValid(at: now) { texts.append("has expired or is not valid yet; renew it") }

@@ -1,5 +1,5 @@
 /// Throttles log messages about ongoing problems: each is logged when it appears and then once per interval.
-package struct ToldReasons: Sendable {
+package struct RepeatedLogThrottle: Sendable {
     /// Seconds between repetitions of a message.
     private let interval: Int
     /// When each reason was last logged, in Unix seconds.

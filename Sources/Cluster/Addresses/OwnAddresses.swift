@@ -3,7 +3,7 @@ import Gossip
 import NIOCore
 
 /// This node's bound and advertised gossip addresses.
-struct OwnAddresses: Sendable {
+struct LocalGossipAddresses: Sendable {
     /// The address bound to, with its port.
     let bound: SocketAddress
     /// The address at which others reach this node.
@@ -11,10 +11,10 @@ struct OwnAddresses: Sendable {
     /// The advertised address of the other IP version, if any.
     let second: PeerAddress?
     /// Why ``advertised`` was chosen.
-    let grounds: Grounds
+    let grounds: SelectionReason
 
     /// The reasons to choose an address, from the weakest to the strongest.
-    enum Grounds: Comparable {
+    enum SelectionReason: Comparable {
         /// The source address of the default route, or the fallback on a host without a network.
         case defaultRoute
         /// The address of a seed on this host.
@@ -76,7 +76,7 @@ struct OwnAddresses: Sendable {
             ?? HostAddress.sibling(of: self.advertised, among: HostAddress.all())
     }
 
-    init(bound: SocketAddress, advertised: PeerAddress, second: PeerAddress? = nil, grounds: Grounds) {
+    init(bound: SocketAddress, advertised: PeerAddress, second: PeerAddress? = nil, grounds: SelectionReason) {
         self.bound = bound
         self.advertised = advertised
         self.second = second
@@ -99,12 +99,12 @@ struct OwnAddresses: Sendable {
     /// Merges these newly chosen addresses with the previous ones, which are kept while still valid.
     ///
     /// A host may have several suitable addresses, and members should not flap between them.
-    func keeping(_ before: OwnAddresses, hostAddresses: Set<[UInt8]>) -> OwnAddresses {
+    func keeping(_ before: LocalGossipAddresses, hostAddresses: Set<[UInt8]>) -> LocalGossipAddresses {
         let isLost = before.isLost(among: hostAddresses)
         let first = (isLost ? self.advertised.isLoopback : self.grounds <= before.grounds) ? before : self
         // The second address must be of the other IP version than the first.
         let kept = [before.second, before.advertised].compactMap { $0 }.filter { hostAddresses.contains($0.bytes) }
-        return OwnAddresses(
+        return LocalGossipAddresses(
             bound: self.bound,
             advertised: first.advertised,
             second: (kept + self.all).first { $0.isIPv4 != first.advertised.isIPv4 && !$0.isLoopback },

@@ -3,9 +3,9 @@ import Glibc
 import Gossip
 
 /// The resolved addresses of the configured seeds.
-struct SeedBook: Sendable {
+struct SeedTable: Sendable {
     /// The result of looking up all seeds.
-    struct Findings: Sendable {
+    struct LookupResult: Sendable {
         /// For each seed its addresses, or why there are none.
         var addresses: [Result<[PeerAddress], HostLookup.Failure>]
         var hostAddresses: Set<[UInt8]>
@@ -66,8 +66,8 @@ struct SeedBook: Sendable {
     }
 
     /// Looks up all seeds; blocks.
-    static func lookUp(_ seeds: [ClusterSettings.Seed]) -> Findings {
-        Findings(
+    static func lookUp(_ seeds: [ClusterSettings.Seed]) -> LookupResult {
+        LookupResult(
             addresses: seeds.prefix(ClusterSettings.seedsMax).map { seed in
                 do throws(HostLookup.Failure) {
                     return .success(try self.addresses(of: seed))
@@ -75,14 +75,14 @@ struct SeedBook: Sendable {
                     return .failure(error)
                 }
             },
-            hostAddresses: OwnAddresses.hostAddresses()
+            hostAddresses: LocalGossipAddresses.hostAddresses()
         )
     }
 
     /// Applies a lookup result and returns the seeds that failed to resolve.
     ///
     /// These keep their previous addresses.
-    mutating func receive(_ findings: Findings, now: Duration) -> [(seed: ClusterSettings.Seed, reason: String)] {
+    mutating func receive(_ findings: LookupResult, now: Duration) -> [(seed: ClusterSettings.Seed, reason: String)] {
         self.hostAddresses = findings.hostAddresses
         var missing: [(seed: ClusterSettings.Seed, reason: String)] = []
         for (index, result) in findings.addresses.enumerated() where index < self.known.count {
@@ -104,7 +104,7 @@ struct SeedBook: Sendable {
     func isHere(_ seed: PeerAddress) -> Bool { seed.isLoopback || self.ownSeeds.contains(seed.bytes) }
 
     /// The seed addresses to contact, excluding this node's own and those that its socket cannot reach.
-    func addresses(for own: OwnAddresses) -> [PeerAddress] {
+    func addresses(for own: LocalGossipAddresses) -> [PeerAddress] {
         var addresses: [PeerAddress] = []
         for address in self.found where addresses.count < ClusterSettings.seedsMax {
             guard !address.isUnspecified, own.canReach(address), !addresses.contains(address),
@@ -119,7 +119,7 @@ struct SeedBook: Sendable {
     }
 
     /// Whether the node's socket cannot send to any of the seeds, such as an IPv4 socket when all seeds have IPv6 addresses.
-    func isOutOfReach(from own: OwnAddresses) -> Bool {
+    func isOutOfReach(from own: LocalGossipAddresses) -> Bool {
         let found = self.found.filter { !$0.isUnspecified }
         return !found.isEmpty && !found.contains { own.canReach($0) }
     }

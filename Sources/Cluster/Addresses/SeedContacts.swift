@@ -1,9 +1,9 @@
 import Gossip
 
 /// Tracks failed attempts to contact seeds, for diagnostics.
-struct SeedContacts {
+struct SeedDiagnostics {
     /// Why a seed is not in the cluster.
-    enum Trouble: Sendable, CaseIterable {
+    enum Problem: Sendable, CaseIterable {
         /// The seed accepts requests but never responds, because it cannot decrypt them.
         case unanswered
         /// The seed uses a key that this node does not have.
@@ -20,7 +20,7 @@ struct SeedContacts {
         case otherVersion
 
         /// The problem that a dropped packet or frame indicates about its sender, if any.
-        init?(_ fault: PacketFault, _ transport: TrafficCount.Transport) {
+        init?(_ fault: PacketDropReason, _ transport: TrafficCount.Transport) {
             switch fault {
             case .unknownKey, .unsealed: self = .otherKey
             case .badSeal: self = .otherCluster
@@ -34,7 +34,7 @@ struct SeedContacts {
     let patience: Duration
 
     private struct Contact {
-        var trouble: Trouble
+        var trouble: Problem
         var since: Duration
         var lastAt: Duration
     }
@@ -48,7 +48,7 @@ struct SeedContacts {
     /// Records the outcome of a contact attempt or of an incoming packet.
     ///
     /// Nil means success.
-    mutating func note(_ trouble: Trouble?, at address: PeerAddress, now: Duration) {
+    mutating func note(_ trouble: Problem?, at address: PeerAddress, now: Duration) {
         guard let trouble else { return contacts[address] = nil }
         guard var contact = contacts[address] else {
             return contacts[address] = Contact(trouble: trouble, since: now, lastAt: now)
@@ -66,12 +66,12 @@ struct SeedContacts {
     }
 
     /// The problem at an address, if it has outlasted the grace period.
-    func trouble(at address: PeerAddress) -> Trouble? {
+    func trouble(at address: PeerAddress) -> Problem? {
         contacts[address].flatMap { $0.lastAt - $0.since >= self.patience ? $0.trouble : nil }
     }
 }
 
-extension SeedContacts.Trouble {
+extension SeedDiagnostics.Problem {
     /// The machine-readable name.
     var name: String {
         switch self {

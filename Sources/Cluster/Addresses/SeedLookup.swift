@@ -16,14 +16,14 @@ final class SeedLookup: Sendable {
         /// How long a seed must keep failing before it is reported, since other nodes may still be starting.
         var patience = Duration.seconds(10)
         /// Performs the lookup; blocks.
-        var find: @Sendable ([ClusterSettings.Seed]) -> SeedBook.Findings = { SeedBook.lookUp($0) }
+        var find: @Sendable ([ClusterSettings.Seed]) -> SeedTable.LookupResult = { SeedTable.lookUp($0) }
     }
 
     private struct State {
         var isClosed = false
         var lastID = 0
         /// The promises of lookups in progress.
-        var waiting: [Int: EventLoopPromise<SeedBook.Findings>] = [:]
+        var waiting: [Int: EventLoopPromise<SeedTable.LookupResult>] = [:]
     }
 
     /// The threads that wait for the resolver, which may take half a minute for each name.
@@ -48,8 +48,8 @@ final class SeedLookup: Sendable {
     /// Resolves the seeds.
     ///
     /// Fails with ``ClusterError/ended`` after ``close()``.
-    func look(up seeds: [ClusterSettings.Seed]) -> EventLoopFuture<SeedBook.Findings> {
-        let promise = self.eventLoop.makePromise(of: SeedBook.Findings.self)
+    func look(up seeds: [ClusterSettings.Seed]) -> EventLoopFuture<SeedTable.LookupResult> {
+        let promise = self.eventLoop.makePromise(of: SeedTable.LookupResult.self)
         let id: Int? = self.state.withLockedValue { state in
             guard !state.isClosed else { return nil }
             state.lastID += 1
@@ -80,7 +80,7 @@ final class SeedLookup: Sendable {
     }
 
     /// Completes the promise while it holds the lock, so that this happens before ``close()`` or not at all.
-    private func end(_ id: Int, _ result: Result<SeedBook.Findings, any Error>) {
+    private func end(_ id: Int, _ result: Result<SeedTable.LookupResult, any Error>) {
         self.state.withLockedValue { $0.waiting.removeValue(forKey: id)?.completeWith(result) }
     }
 }

@@ -14,9 +14,9 @@ private let keeperThreads = {
 ///
 /// Changes made during a write are batched into the next one. Confined to its event loop, except for ``load()``. File
 /// I/O runs on other threads.
-final class DecisionKeeper: @unchecked Sendable {
+final class OverridePersister: @unchecked Sendable {
     /// Whose overrides a node adopts if it has no file, as when a new container gets a new name but the old volume.
-    enum Heritage: Sendable {
+    enum AdoptionPolicy: Sendable {
         case nobody
         /// Adopts former nodes' overrides, unless another node is using the directory.
         case formerNodes
@@ -30,9 +30,9 @@ final class DecisionKeeper: @unchecked Sendable {
     private static let startFactor: Int64 = 5
 
     private struct Entry {
-        let file: DecisionFile
+        let file: OverrideFile
         /// The overrides in the file, as far as is known.
-        var saved: [Decision] = []
+        var saved: [BackendOverride] = []
         /// Lines of the file that only a later release understands.
         var otherLines: [[UInt8]] = []
         /// Whether the file could not be read, and is not to be replaced.
@@ -43,7 +43,7 @@ final class DecisionKeeper: @unchecked Sendable {
 
     /// A caller that waits until overrides are on disk.
     private struct Waiter {
-        var kind: Decision.Kind
+        var kind: BackendOverride.Kind
         /// The save generation at which the caller started waiting.
         var given: Int
         /// Completed with nil on success, or with an error message.
@@ -55,12 +55,12 @@ final class DecisionKeeper: @unchecked Sendable {
     private(set) var writes = 0
     /// Empty if persistence is disabled.
     private var entries: [Entry]
-    private let use: FolderUse?
-    private let heritage: Heritage
+    private let use: StateDirectoryLock?
+    private let heritage: AdoptionPolicy
     /// The delay before retrying a failed write.
     private let retryPause: TimeAmount
     private let patience: TimeAmount
-    private var next: [Decision]?
+    private var next: [BackendOverride]?
     private var isRetryDue = false
     private var isWriting = false
     /// The number of calls to ``save(_:failed:)`` so far.
@@ -74,16 +74,16 @@ final class DecisionKeeper: @unchecked Sendable {
     init(
         in folder: String?,
         nodeName: String,
-        heritage: Heritage,
+        heritage: AdoptionPolicy,
         eventLoop: any EventLoop,
         retryPause: TimeAmount = .seconds(10),
-        patience: TimeAmount = DecisionKeeper.patience
+        patience: TimeAmount = OverridePersister.patience
     ) {
         self.entries =
             folder.map { folder in
-                Decision.Kind.allCases.map { Entry(file: DecisionFile($0, in: folder, nodeName: nodeName)) }
+                BackendOverride.Kind.allCases.map { Entry(file: OverrideFile($0, in: folder, nodeName: nodeName)) }
             } ?? []
-        self.use = folder.map { FolderUse($0) }
+        self.use = folder.map { StateDirectoryLock($0) }
         self.heritage = heritage
         self.eventLoop = eventLoop
         self.retryPause = retryPause
@@ -93,10 +93,10 @@ final class DecisionKeeper: @unchecked Sendable {
     /// Locks the directory and reads each file.
     ///
     /// On timeout, the files count as unreadable.
-    func find() async throws -> [DecisionFile.Found] {
+    func find() async throws -> [OverrideFile.LoadResult] {
         guard let use = self.use else { return [] }
         let (files, heritage) = (self.entries.map(\.file), self.heritage)
-        let promise = self.eventLoop.makePromise(of: [DecisionFile.Found].self)
+        let promise = self.eventLoop.makePromise(of: [OverrideFile.LoadResult].self)
         let alarm = self.eventLoop.scheduleTask(in: self.patience * Self.startFactor) {
             promise.succeed(files.map { _ in .init(own: .unreadable("disk I/O timed out")) })
         }
@@ -113,7 +113,7 @@ final class DecisionKeeper: @unchecked Sendable {
     /// Applies the result of ``load()``, logs file problems and returns the overrides.
     ///
     /// Must precede any save.
-    func restore(_ found: [DecisionFile.Found], log: Logger) -> [Decision] {
+    func restore(_ found: [OverrideFile.LoadResult], log: Logger) -> [BackendOverride] {
         for (index, found) in found.enumerated() {
             self.entries[index].otherLines = found.text.otherLines
             if case .read = found.own { self.entries[index].saved = found.text.decisions }
@@ -126,7 +126,7 @@ final class DecisionKeeper: @unchecked Sendable {
     /// Replaces all saved overrides.
     ///
     /// Calls `failed` with the reason if a write fails.
-    func keep(_ decisions: [Decision], failed: @escaping (String) -> Void) {
+    func keep(_ decisions: [BackendOverride], failed: @escaping (String) -> Void) {
         guard !self.entries.isEmpty else { return }
         self.given += 1
         self.next = decisions
@@ -134,7 +134,7 @@ final class DecisionKeeper: @unchecked Sendable {
     }
 
     /// Completes with nil once all overrides of a kind are on disk, or with an error message on failure or timeout.
-    func whenKept(_ kind: Decision.Kind) -> EventLoopFuture<String?> {
+    func whenKept(_ kind: BackendOverride.Kind) -> EventLoopFuture<String?> {
         guard let entry = self.entries.first(where: { $0.file.kind == kind }) else {
             return self.eventLoop.makeSucceededFuture("no state directory")
         }
@@ -153,7 +153,7 @@ final class DecisionKeeper: @unchecked Sendable {
 
     /// Completes when everything is written, or that has failed or taken too long; then releases the directory for other nodes.
     func close() -> EventLoopFuture<Void> {
-        let kept = Decision.Kind.allCases.map { self.whenKept($0) }
+        let kept = BackendOverride.Kind.allCases.map { self.whenKept($0) }
         return EventLoopFuture.andAllComplete(kept, on: self.eventLoop).map { self.use?.end() }
     }
 
@@ -166,7 +166,7 @@ final class DecisionKeeper: @unchecked Sendable {
         let failed = NIOLoopBound(failed, eventLoop: self.eventLoop)
         let drafts = self.entries.map { entry in
             let own = decisions.filter { $0.kind == entry.file.kind }
-            return own == entry.saved ? nil : DecisionText(own, otherLines: entry.otherLines)
+            return own == entry.saved ? nil : OverrideFileContents(own, otherLines: entry.otherLines)
         }
         keeperThreads.runIfActive(eventLoop: self.eventLoop) { [entries = self.entries] in
             zip(entries, drafts).map { entry, draft in
@@ -200,7 +200,7 @@ final class DecisionKeeper: @unchecked Sendable {
 
     /// Reports a failed write and repeats it later, when the disk may have room again: otherwise a restart would bring back old
     /// overrides.
-    private func notKept(_ decisions: [Decision], _ reasons: [String], _ failed: @escaping (String) -> Void) {
+    private func notKept(_ decisions: [BackendOverride], _ reasons: [String], _ failed: @escaping (String) -> Void) {
         for reason in reasons { failed(reason) }
         guard self.next == nil else { return self.write(failed) }
         self.next = decisions
@@ -213,7 +213,7 @@ final class DecisionKeeper: @unchecked Sendable {
     }
 }
 
-extension DecisionFile.Found {
+extension OverrideFile.LoadResult {
     /// Logs problems with the saved files; `path` is that of the node's own file.
     fileprivate func report(to log: Logger, path: String) {
         switch self.own {

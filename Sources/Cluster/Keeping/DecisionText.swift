@@ -9,29 +9,29 @@ import Gossip
 ///     apus overrides 1
 ///     drain 1 1764057600000.0 - lb-1 api 10.0.1.10:8000
 ///     end 1 9ae16a3b2f90404f
-struct DecisionText: Equatable, Sendable {
+struct OverrideFileContents: Equatable, Sendable {
     /// The maximum file size in bytes, more than any cluster needs.
     static let sizeMax = 32 << 20
     private static let dash = "-"
 
-    enum Fault: Error, Equatable {
+    enum ParseError: Error, Equatable {
         /// The checksum does not match.
         case damaged
         /// The file is intact but uses a newer release's format.
         case later
     }
 
-    var decisions: [Decision] = []
+    var decisions: [BackendOverride] = []
     /// Lines that only a later release understands; they are written again as they are.
     var otherLines: [[UInt8]] = []
 
-    init(_ decisions: [Decision] = [], otherLines: [[UInt8]] = []) {
+    init(_ decisions: [BackendOverride] = [], otherLines: [[UInt8]] = []) {
         self.decisions = decisions
         self.otherLines = otherLines
     }
 
     /// Reads a file with overrides of this kind.
-    init(_ bytes: [UInt8], _ kind: Decision.Kind) throws(Fault) {
+    init(_ bytes: [UInt8], _ kind: BackendOverride.Kind) throws(ParseError) {
         let lines = bytes.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false)
         // The last line ends with a line feed too, so the last element is empty.
         guard lines.count >= 3, lines[lines.count - 1].isEmpty else { throw .damaged }
@@ -51,7 +51,7 @@ struct DecisionText: Equatable, Sendable {
     /// Serializes the file.
     ///
     /// All overrides must be of the given kind.
-    func bytes(_ kind: Decision.Kind) -> [UInt8] {
+    func bytes(_ kind: BackendOverride.Kind) -> [UInt8] {
         var text = Array("\(Self.heading(kind))\n".utf8)
         for decision in self.decisions {
             let (subject, code) = (decision.subject, decision.code)
@@ -59,8 +59,8 @@ struct DecisionText: Equatable, Sendable {
                 kind.choices[Int(code.choice)], code.number.map { String($0) } ?? Self.dash,
                 "\(decision.time.milliseconds).\(decision.time.counter)",
                 decision.expiry.map { String($0) } ?? Self.dash,
-                PercentText.encode(decision.origin), PercentText.encode(subject.pool),
-                PercentText.encode(subject.backend),
+                PercentEncoding.encode(decision.origin), PercentEncoding.encode(subject.pool),
+                PercentEncoding.encode(subject.backend),
             ]
             text += Array(fields.joined(separator: " ").utf8) + [UInt8(ascii: "\n")]
         }
@@ -69,18 +69,18 @@ struct DecisionText: Equatable, Sendable {
         return text + Array("end \(count) \(Self.checksum(text))\n".utf8)
     }
 
-    private static func heading(_ kind: Decision.Kind) -> String { "apus \(kind.rawValue) 1" }
+    private static func heading(_ kind: BackendOverride.Kind) -> String { "apus \(kind.rawValue) 1" }
 
-    private static func decision(_ line: ArraySlice<UInt8>, _ kind: Decision.Kind) -> Decision? {
+    private static func decision(_ line: ArraySlice<UInt8>, _ kind: BackendOverride.Kind) -> BackendOverride? {
         let fields = line.split(separator: UInt8(ascii: " "), omittingEmptySubsequences: false)
             .map { String(decoding: $0, as: UTF8.self) }
         guard fields.count == 7, let choice = kind.choices.firstIndex(of: fields[0]),
             let number = Self.number(fields[1], UInt32.self), let time = Self.time(fields[2]),
-            let expiry = Self.number(fields[3], UInt64.self), let origin = PercentText.decode(fields[4]),
-            let pool = PercentText.decode(fields[5]), let backend = PercentText.decode(fields[6])
+            let expiry = Self.number(fields[3], UInt64.self), let origin = PercentEncoding.decode(fields[4]),
+            let pool = PercentEncoding.decode(fields[5]), let backend = PercentEncoding.decode(fields[6])
         else { return nil }
-        let code = Decision.Code(choice: UInt8(choice), number: number)
-        return Decision(kind, code, pool: pool, backend: backend, time: time, origin: origin, expiry: expiry)
+        let code = BackendOverride.WireValue(choice: UInt8(choice), number: number)
+        return BackendOverride(kind, code, pool: pool, backend: backend, time: time, origin: origin, expiry: expiry)
     }
 
     /// A number, or nil for a dash; the outer optional is nil when it is neither.
@@ -104,7 +104,7 @@ struct DecisionText: Equatable, Sendable {
     }
 }
 
-extension Decision.Kind {
+extension BackendOverride.Kind {
     /// The keyword for each ``BackendOverride/WireValue/tag``.
     fileprivate var choices: [String] { self == .override ? ["weight", "drain"] : ["add", "remove"] }
 }

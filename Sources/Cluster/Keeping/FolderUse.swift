@@ -4,7 +4,7 @@ import Synchronization
 /// Detects whether several nodes use one directory for their overrides: each holds a lock on the directory while it runs.
 ///
 /// The kernel releases the lock of a process that is killed.
-final class FolderUse: Sendable {
+final class StateDirectoryLock: Sendable {
     private let path: String
     private let descriptor = Mutex<CInt?>(nil)
 

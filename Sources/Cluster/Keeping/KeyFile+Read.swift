@@ -6,8 +6,8 @@ extension KeyFile {
     /// Reads and parses a key file, using blocking I/O.
     package static func read(at path: String) throws(KeyFileError) -> KeyRing {
         let bytes: [UInt8]
-        do throws(FileFailure) {
-            bytes = try NamedFile(path: path, sizeMax: Self.sizeMax).bytes
+        do throws(FileReadError) {
+            bytes = try FileContents(path: path, sizeMax: Self.sizeMax).bytes
         } catch {
             throw KeyFileError(file: path, faults: [.init(line: nil, problem: Self.problem(error))])
         }
@@ -23,9 +23,9 @@ extension KeyFile {
         using generator: inout some RandomNumberGenerator
     ) throws(KeyFileError) -> KeyRing {
         if access(path, F_OK) != 0, errno == ENOENT {
-            do throws(FileBytes.Failure) {
+            do throws(FileOperations.Failure) {
                 let text = "# Signs sticky cookies.\n\(ClusterKey.newText(using: &generator))\n"
-                try FileBytes.make(path, with: Array(text.utf8))
+                try FileOperations.make(path, with: Array(text.utf8))
             } catch {
                 throw KeyFileError(file: path, faults: [.init(line: nil, problem: .unreadable(error.text))])
             }
@@ -33,7 +33,7 @@ extension KeyFile {
         return try self.read(at: path)
     }
 
-    private static func problem(_ failure: FileFailure) -> KeyFileError.Problem {
+    private static func problem(_ failure: FileReadError) -> KeyFileError.Problem {
         if case .system = failure { .unreadable(failure.text) } else { .noFile(failure.text) }
     }
 }

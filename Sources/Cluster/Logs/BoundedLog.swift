@@ -4,7 +4,7 @@ import Logging
 /// A deduplicating log that writes each kind of message when it first occurs, and its count when it stops.
 ///
 /// An ongoing error thus produces two lines, and a packet flood cannot fill the disk.
-struct BoundedLog {
+struct DeduplicatingLog {
     /// An error counts as resolved after this long.
     ///
     /// Most ongoing errors recur every few seconds, and failed lookups every 30.
@@ -16,7 +16,7 @@ struct BoundedLog {
 
     enum Kind: Hashable {
         /// A packet or frame from this address was dropped.
-        case dropped(PacketFault, TrafficCount.Transport, source: [UInt8])
+        case dropped(PacketDropReason, TrafficCount.Transport, source: [UInt8])
         /// A connection was refused, broke, or took too long.
         case connection(TrafficCounters.Outcome)
         /// The kernel refused to send.

@@ -1,7 +1,7 @@
 import Gossip
 import Logging
 
-extension GossipNote {
+extension GossipLogEvent {
     /// Logs the event.
     ///
     /// The gossip machine has already applied rate limiting.

@@ -1,7 +1,7 @@
 import Gossip
 import Logging
 
-extension LinkFault {
+extension LinkFailure {
     /// The log message with the failure's likely cause.
     ///
     /// `isEverywhere` is true if all members are affected.

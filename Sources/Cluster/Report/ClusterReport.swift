@@ -7,7 +7,7 @@ package struct ClusterReport: Sendable {
         package var state: MemberState
         /// The advertised gossip address: `10.0.0.5:7946` or `[2001:db8::5]:7946`.
         package var address: String
-        package var facts: NodeFacts
+        package var facts: MemberMetadata
         package var isTCPOnly: Bool
         /// The member's ``GossipProtocol`` number, or nil until it announces one.
         package var protocolNumber: UInt8?
@@ -30,13 +30,13 @@ package struct ClusterReport: Sendable {
     }
 
     /// A problem with a seed that has not joined, or with a member whose traffic is partly blocked.
-    package struct Trouble: Sendable, Equatable {
+    package struct Problem: Sendable, Equatable {
         /// The kind for a seed whose name does not resolve.
         static let unknownName = "unknown_name"
         /// All kinds of seed problem.
-        package static let ofSeeds = SeedContacts.Trouble.allCases.map(\.name) + [Self.unknownName]
+        package static let ofSeeds = SeedDiagnostics.Problem.allCases.map(\.name) + [Self.unknownName]
         /// All kinds of member connectivity problem.
-        package static let ofMembers = MemberFault.allCases.map(\.rawValue)
+        package static let ofMembers = MemberLinkProblem.allCases.map(\.rawValue)
 
         /// The seed as configured (`HOST:PORT`), or the member's name.
         package var name: String
@@ -57,15 +57,15 @@ package struct ClusterReport: Sendable {
     /// Whether the node is alone despite having seeds on other hosts or seeds that do not resolve.
     package var isCutOff: Bool
     /// The seeds that have been failing for a while.
-    package var missingSeeds: [Trouble]
+    package var missingSeeds: [Problem]
     /// The live members to which some traffic is blocked.
-    package var blockedMembers: [Trouble]
+    package var blockedMembers: [Problem]
     /// The lowest protocol number of the node and all live members; see ``GossipProtocol``.
     package var commonProtocol: UInt8
     /// All members that are remembered, this node included, by name; empty before the service runs.
     package var members: [Member]
     /// Active overrides, by subject.
-    package var decisions: [Decision]
+    package var decisions: [BackendOverride]
     /// Received and sent traffic since the start; always the same entries, in the same order.
     package var traffic: [TrafficCount]
     /// The number of senders whose packet counters are remembered against replays.

@@ -1,7 +1,7 @@
 import Gossip
 
 /// A connectivity problem between this node and a live member, as reported to operators.
-enum MemberFault: String, CaseIterable {
+enum MemberLinkProblem: String, CaseIterable {
     case parted
     case udpBlocked = "udp_blocked"
     case tcpBlocked = "tcp_blocked"
@@ -37,7 +37,7 @@ enum MemberFault: String, CaseIterable {
     }
 
     /// The connectivity problems of all live members in a view.
-    static func troubles(in view: ClusterView) -> [ClusterReport.Trouble] {
+    static func troubles(in view: ClusterView) -> [ClusterReport.Problem] {
         let own = view.members.first { $0.identity == view.own }
         let others = view.living.filter { $0.identity != view.own }
         // If UDP fails for every member, this host's firewall is dropping their replies.

@@ -28,7 +28,7 @@ struct TrafficCounters {
     /// The outcome of a packet, frame or connection.
     enum Outcome: Hashable {
         case taken
-        case dropped(PacketFault)
+        case dropped(PacketDropReason)
         /// An incoming connection was refused because there were too many.
         case refused
         case sent
@@ -58,7 +58,7 @@ struct TrafficCounters {
 
     /// All combinations that can occur, in the order of reports.
     private static let keys: [Key] = TrafficCount.Transport.allCases.flatMap { transport in
-        let incoming: [Outcome] = [.taken, .refused, .failed, .timeout] + PacketFault.allCases.map { .dropped($0) }
+        let incoming: [Outcome] = [.taken, .refused, .failed, .timeout] + PacketDropReason.allCases.map { .dropped($0) }
         let outgoing: [Outcome] = [.sent, .failed, .timeout]
         return incoming.map { Key(direction: .in, transport: transport, outcome: $0) }
             + outgoing.map { Key(direction: .out, transport: transport, outcome: $0) }

@@ -3,7 +3,7 @@ import Gossip
 import NIOCore
 
 /// A request for another member's certificates.
-struct CertificateOffer {
+struct PendingCertificateRequest {
     /// The key pair that the response is encrypted for.
     let seal: EphemeralSeal.Offer
     /// Completed with the response; nil without one.
@@ -36,7 +36,7 @@ extension ClusterRunner {
             let seal = EphemeralSeal.Offer(secret: Self.randomBytes())
         else { return self.eventLoop.makeSucceededFuture(nil) }
         let promise = self.eventLoop.makePromise(of: [UInt8]?.self)
-        self.certificateOffers[name] = CertificateOffer(seal: seal, promise: promise)
+        self.certificateOffers[name] = PendingCertificateRequest(seal: seal, promise: promise)
         let alarm = self.eventLoop.scheduleTask(in: Self.certificatePatience) { self.gotCertificates(nil, of: name) }
         promise.futureResult.whenComplete { _ in alarm.cancel() }
         self.feed(.askForCertificates(of: name, question: seal.publicKey + question))

@@ -25,9 +25,9 @@ extension ClusterRunner {
 
     private func ended(
         _ id: UInt64,
-        _ mark: SealMark,
+        _ mark: SealedMessageID,
         _ address: PeerAddress,
-        _ end: OutboundExchange.End,
+        _ end: OutboundExchange.Outcome,
         requestSize: Int
     ) {
         let answer = self.answer(of: end, to: mark, from: address, requestSize: requestSize)
@@ -45,8 +45,8 @@ extension ClusterRunner {
     ///
     /// Returns nil if there is no valid response.
     func answer(
-        of end: OutboundExchange.End,
-        to mark: SealMark,
+        of end: OutboundExchange.Outcome,
+        to mark: SealedMessageID,
         from address: PeerAddress,
         requestSize: Int
     ) -> (payload: [UInt8], sender: MemberIdentity)? {
@@ -102,9 +102,9 @@ extension ClusterRunner {
     /// Creates the server that handles other members' requests; all of it runs on the event loop, so nothing may block.
     ///
     /// A connection may outlive the runner for a moment; it is then closed without a response.
-    func makeServer() -> StreamServer {
-        StreamServer(
-            owner: StreamServer.Owner(
+    func makeServer() -> GossipTCPServer {
+        GossipTCPServer(
+            owner: GossipTCPServer.Callbacks(
                 foresee: { [weak self] in self?.opener.foresee($0, as: .request, answering: nil) },
                 answer: { [weak self] in self?.answer($0, from: $1.flatMap { PeerAddress($0) }) },
                 dropped: { [weak self] fault, source, bytes in
@@ -132,7 +132,7 @@ extension ClusterRunner {
         }
         self.traffic.count(.in, .tcp, .taken, bytes: frame.count)
         self.hear(mark.sender)
-        if let question = Inquiry.question(in: payload) { return self.answer(question, of: mark) }
+        if let question = PeerQuery.question(in: payload) { return self.answer(question, of: mark) }
         guard
             let (answer, effects) = self.machine?.answer(
                 now: self.moment,

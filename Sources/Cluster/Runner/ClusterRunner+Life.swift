@@ -58,7 +58,7 @@ extension ClusterRunner {
     /// Starts gossiping with the overrides saved before the restart.
     ///
     /// Throws if there is no address to advertise.
-    func start(bound: SocketAddress, kept: [Decision]) throws(ClusterError) {
+    func start(bound: SocketAddress, kept: [BackendOverride]) throws(ClusterError) {
         guard self.life == .idle else { return }
         guard let addresses = self.chooseAddresses(bound: bound) else { throw .nothingToAdvertise }
         self.addresses = addresses
@@ -79,15 +79,15 @@ extension ClusterRunner {
     }
 
     /// Starts a standalone node as an unreachable cluster of one.
-    func startAlone(kept: [Decision]) {
+    func startAlone(kept: [BackendOverride]) {
         guard self.life == .idle else { return }
         self.kept = kept
         self.life = .running
         self.startMachine()
     }
 
-    private func chooseAddresses(bound: SocketAddress) -> OwnAddresses? {
-        OwnAddresses(
+    private func chooseAddresses(bound: SocketAddress) -> LocalGossipAddresses? {
+        LocalGossipAddresses(
             bound: bound,
             advertise: self.settings.advertise,
             seeds: self.seeds.found,
@@ -111,7 +111,7 @@ extension ClusterRunner {
     }
 
     private func startMachine() {
-        guard let address = self.addresses?.advertised ?? SeedBook.unknown else { return }
+        guard let address = self.addresses?.advertised ?? SeedTable.unknown else { return }
         var settings = self.settings.gossip
         if let addresses = self.addresses {
             settings.versions = addresses.versions

@@ -3,7 +3,7 @@ import Logging
 import NIOCore
 
 /// The result of a request to forget a member.
-package enum Forgetting: Sendable, Equatable {
+package enum ForgetMemberResult: Sendable, Equatable {
     /// The removal was broadcast to all members.
     case done
     /// No member has that name.
@@ -22,7 +22,7 @@ extension ClusterRunner {
     private static let surveyPatience = TimeAmount.seconds(20)
 
     /// Removes a dead or departed member from the whole cluster.
-    func forgetMember(_ name: String) -> Forgetting {
+    func forgetMember(_ name: String) -> ForgetMemberResult {
         guard self.life == .running, let members = self.view?.members,
             members.contains(where: { $0.identity == self.own })
         else { return .unavailable }
@@ -37,9 +37,9 @@ extension ClusterRunner {
     /// Checks connectivity between all members.
     ///
     /// Yields nil if this node is not in the cluster.
-    func surveyPaths() -> EventLoopFuture<PathFindings?> {
+    func surveyPaths() -> EventLoopFuture<ConnectivitySurveyResult?> {
         guard self.life == .running else { return self.eventLoop.makeSucceededFuture(nil) }
-        let promise = self.eventLoop.makePromise(of: PathFindings?.self)
+        let promise = self.eventLoop.makePromise(of: ConnectivitySurveyResult?.self)
         let isFirst = self.surveys.isEmpty
         self.surveys.append(promise)
         if isFirst {
@@ -51,7 +51,7 @@ extension ClusterRunner {
     }
 
     /// Passes the results to all callers that asked for them.
-    func surveyed(_ findings: PathFindings?) {
+    func surveyed(_ findings: ConnectivitySurveyResult?) {
         let waiting = self.surveys
         self.surveys = []
         for promise in waiting { promise.succeed(findings) }

@@ -34,11 +34,11 @@ extension ClusterRunner {
         guard room > 0 else { return }
         let record = self.view?.members.first { $0.identity.name == sender.name }
         if sender.name == self.own.name || record?.identity == newest {
-            self.feed(.packet(payload: SilentPayload.bytes(size: room), sender: sender, source: source))
+            self.feed(.packet(payload: PaddingPayload.bytes(size: room), sender: sender, source: source))
         } else if record == nil, self.now >= self.nextFormerLife {
             // The machine has forgotten the later process, and would take the earlier one for a live member.
             self.nextFormerLife = self.now + Self.formerLifePause
-            guard let payload = FormerLifePayload.bytes(newest: newest, at: source, size: room) else { return }
+            guard let payload = StaleEpochPayload.bytes(newest: newest, at: source, size: room) else { return }
             self.send(payload, to: source)
         }
     }
@@ -74,11 +74,11 @@ extension ClusterRunner {
     }
 
     /// Counts a dropped packet or frame, and logs it at a limited rate.
-    func drop(_ fault: PacketFault, _ transport: TrafficCount.Transport, source: PeerAddress?, bytes: Int) {
+    func drop(_ fault: PacketDropReason, _ transport: TrafficCount.Transport, source: PeerAddress?, bytes: Int) {
         self.traffic.count(.in, transport, .dropped(fault), bytes: bytes)
         // If a seed's address leads to this node itself, it receives its own packets now and then.
         guard fault != .own else { return }
-        if let source, let trouble = SeedContacts.Trouble(fault, transport) { self.noteContact(trouble, at: source) }
+        if let source, let trouble = SeedDiagnostics.Problem(fault, transport) { self.noteContact(trouble, at: source) }
         self.log.say(
             .dropped(fault, transport, source: source?.bytes ?? []),
             .warning,
@@ -92,7 +92,7 @@ extension ClusterRunner {
     }
 }
 
-extension PacketFault {
+extension PacketDropReason {
     /// The likely cause, for operators.
     fileprivate var explanation: String {
         switch self {

@@ -6,7 +6,7 @@ extension ClusterRunner {
     /// Records the outcome of contacting a seed, or of a packet from it.
     ///
     /// Nil means success.
-    func noteContact(_ trouble: SeedContacts.Trouble?, at address: PeerAddress) {
+    func noteContact(_ trouble: SeedDiagnostics.Problem?, at address: PeerAddress) {
         // Anybody can send from any address, and only seeds are reported.
         guard let seed = self.seeds.found.first(where: address.isSamePlace) else { return }
         self.contacts.note(trouble, at: seed, now: self.now)
@@ -16,14 +16,14 @@ extension ClusterRunner {
     ///
     /// A name may resolve to several nodes. While one is a member, the others may be starting or gone, so only key and
     /// cluster mismatches are reported.
-    var missingSeeds: [ClusterReport.Trouble] {
-        self.seeds.all.flatMap { seed, addresses, failure -> [ClusterReport.Trouble] in
+    var missingSeeds: [ClusterReport.Problem] {
+        self.seeds.all.flatMap { seed, addresses, failure -> [ClusterReport.Problem] in
             let name = Self.name(of: seed)
             if let failure {
                 guard self.now - failure.since >= self.contacts.patience else { return [] }
                 let text =
                     "cannot be resolved (\(failure.reason)): correct it in cluster.join, or fix DNS"
-                return [.init(name: name, kind: ClusterReport.Trouble.unknownName, text: text)]
+                return [.init(name: name, kind: ClusterReport.Problem.unknownName, text: text)]
             }
             let troubles = addresses.map(self.trouble)
             if let first = troubles.first, let trouble = first, troubles.allSatisfy({ $0 != nil }) {
@@ -41,7 +41,7 @@ extension ClusterRunner {
     }
 
     /// The problem at a seed address, or nil if none is known or a live member is there.
-    private func trouble(at address: PeerAddress) -> SeedContacts.Trouble? {
+    private func trouble(at address: PeerAddress) -> SeedDiagnostics.Problem? {
         let isReachable = self.addresses?.canReach(address) ?? true
         guard let trouble = isReachable ? self.contacts.trouble(at: address) : .otherVersion, !self.isLiving(address)
         else { return nil }
@@ -55,8 +55,8 @@ extension ClusterRunner {
     }
 
     /// The live members to which some traffic is blocked.
-    var blockedMembers: [ClusterReport.Trouble] {
-        self.view.map(MemberFault.troubles) ?? []
+    var blockedMembers: [ClusterReport.Problem] {
+        self.view.map(MemberLinkProblem.troubles) ?? []
     }
 
     /// Logs changes in the set of missing seeds.

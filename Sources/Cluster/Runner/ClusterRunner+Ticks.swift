@@ -76,7 +76,7 @@ extension ClusterRunner {
     }
 
     /// Applies the result of a running lookup when it completes.
-    func lookUp(_ lookup: EventLoopFuture<SeedBook.Findings>) {
+    func lookUp(_ lookup: EventLoopFuture<SeedTable.LookupResult>) {
         self.isLookingUp = true
         lookup.whenComplete { result in
             self.isLookingUp = false
@@ -95,7 +95,7 @@ extension ClusterRunner {
     }
 
     /// Applies newly resolved seed and host addresses.
-    func apply(_ findings: SeedBook.Findings) {
+    func apply(_ findings: SeedTable.LookupResult) {
         let before = self.addresses.map { self.seeds.addresses(for: $0) }
         for (seed, reason) in self.seeds.receive(findings, now: self.now) {
             self.log.say(

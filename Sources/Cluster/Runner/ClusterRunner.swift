@@ -6,7 +6,7 @@ import NIOCore
 ///
 /// Confined to its event loop.
 final class ClusterRunner: @unchecked Sendable {
-    enum Life {
+    enum Lifecycle {
         /// Not started yet.
         ///
         /// Can become running or closed.
@@ -28,21 +28,21 @@ final class ClusterRunner: @unchecked Sendable {
     let eventLoop: any EventLoop
     let logger: Logger
     let wallClock: @Sendable () -> UInt64
-    let keeper: DecisionKeeper
+    let keeper: OverridePersister
     let seedLookup: SeedLookup
 
-    var life = Life.idle
+    var life = Lifecycle.idle
     /// The gossip machine; nil before the start.
     var machine: GossipMachine?
     var own: MemberIdentity
-    var facts: NodeFacts
+    var facts: MemberMetadata
     var sealer: PacketSealer
     var opener: PacketOpener
-    var seeds: SeedBook
-    var addresses: OwnAddresses?
+    var seeds: SeedTable
+    var addresses: LocalGossipAddresses?
     var socket: GossipSocket?
     lazy var server = self.makeServer()
-    lazy var client = StreamClient(
+    lazy var client = GossipTCPClient(
         frameMax: PacketSealer.frameMax(transferMax: self.settings.gossip.transferMax),
         timeout: TimeAmount(self.settings.gossip.exchangeTimeout),
         eventLoop: self.eventLoop
@@ -57,23 +57,23 @@ final class ClusterRunner: @unchecked Sendable {
     var isJoined = false
     /// How often connections were closed without a response, by the members' addresses.
     var unanswered: [PeerAddress: Int] = [:]
-    var contacts: SeedContacts
+    var contacts: SeedDiagnostics
     /// The seed problems that were last logged.
-    var toldSeeds: [ClusterReport.Trouble] = []
+    var toldSeeds: [ClusterReport.Problem] = []
     /// The overrides to save, as the machine last reported them.
-    var kept: [Decision] = []
+    var kept: [BackendOverride] = []
     var ownLoad = LoadReport()
     var traffic = TrafficCounters()
-    var log: BoundedLog
+    var log: DeduplicatingLog
     /// Callers that wait for the results of a path survey.
-    var surveys: [EventLoopPromise<PathFindings?>] = []
+    var surveys: [EventLoopPromise<ConnectivitySurveyResult?>] = []
     /// Callers waiting for a peer DNS lookup.
-    var nameWaiters: [NameList.Question: [EventLoopPromise<NameList?>]] = [:]
+    var nameWaiters: [PeerLookupResult.Question: [EventLoopPromise<PeerLookupResult?>]] = [:]
 
     /// The hash of this node's certificates; nil as long as it shares none.
     var certificateDigest: UInt64?
     /// Requests for certificates in progress, by the names of the members asked.
-    var certificateOffers: [String: CertificateOffer] = [:]
+    var certificateOffers: [String: PendingCertificateRequest] = [:]
 
     /// Events that came while another one was being processed.
     private var waiting: [GossipEvent] = []
@@ -116,8 +116,8 @@ final class ClusterRunner: @unchecked Sendable {
         self.eventLoop = eventLoop
         self.logger = logger
         self.wallClock = wallClock
-        self.log = BoundedLog(logger)
-        self.keeper = DecisionKeeper(
+        self.log = DeduplicatingLog(logger)
+        self.keeper = OverridePersister(
             in: settings.stateDirectory,
             nodeName: settings.nodeName,
             heritage: settings.heritage,
@@ -140,15 +140,15 @@ final class ClusterRunner: @unchecked Sendable {
             security: security,
             transferMax: transferMax
         )
-        self.seeds = SeedBook(settings.seeds)
-        self.contacts = SeedContacts(patience: settings.lookup.patience)
+        self.seeds = SeedTable(settings.seeds)
+        self.contacts = SeedDiagnostics(patience: settings.lookup.patience)
     }
 
     /// The monotonic time.
     var now: Duration { .nanoseconds(Int64(clamping: NIODeadline.now().uptimeNanoseconds)) }
 
     /// The present time, in the form that the machine needs.
-    var moment: GossipMoment { GossipMoment(monotonic: self.now, wallMilliseconds: self.wallClock()) }
+    var moment: GossipTime { GossipTime(monotonic: self.now, wallMilliseconds: self.wallClock()) }
 
     // MARK: Steps
 

@@ -15,7 +15,7 @@ final class InboundExchange: ChannelInboundHandler {
         case over
     }
 
-    private let server: StreamServer
+    private let server: GossipTCPServer
     private var state: State
     private var context: ChannelHandlerContext?
     private var deadline: Scheduled<Void>?
@@ -23,7 +23,7 @@ final class InboundExchange: ChannelInboundHandler {
     /// The request bytes counted against the server's buffer limit.
     private(set) var bufferedBytes = 0
 
-    init(server: StreamServer) {
+    init(server: GossipTCPServer) {
         self.server = server
         self.state = .reading(FrameBuffer(sizeMax: server.frameMax, beginningSize: SealHeader.sizeMax))
     }
@@ -112,7 +112,7 @@ final class InboundExchange: ChannelInboundHandler {
         context.writeAndFlush(self.wrapOutboundOut(bytes), promise: written)
     }
 
-    private func drop(_ fault: PacketFault) {
+    private func drop(_ fault: PacketDropReason) {
         self.server.owner.dropped(fault, self.source, self.bufferedBytes)
         self.close()
     }

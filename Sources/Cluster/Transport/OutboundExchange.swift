@@ -6,10 +6,10 @@ final class OutboundExchange: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer
 
-    enum End {
+    enum Outcome {
         case answered([UInt8])
         /// The response failed the header check after this many bytes.
-        case dropped(PacketFault, bytes: Int)
+        case dropped(PacketDropReason, bytes: Int)
         /// The member could not be reached, or the connection broke.
         case failed
         /// The member accepted the connection, and closed it without a response.
@@ -19,18 +19,18 @@ final class OutboundExchange: ChannelInboundHandler {
     }
 
     /// Called with the result; nil once it was called.
-    var completion: ((End) -> Void)?
+    var completion: ((Outcome) -> Void)?
     /// The timeout of the exchange.
     var deadline: Scheduled<Void>?
 
     private let request: [UInt8]
     private var frame: FrameBuffer
-    private let foresee: ([UInt8]) -> PacketFault?
+    private let foresee: ([UInt8]) -> PacketDropReason?
     private var context: ChannelHandlerContext?
     private var isOver = false
     private var isConnected = false
 
-    init(request: [UInt8], frame: FrameBuffer, foresee: @escaping ([UInt8]) -> PacketFault?) {
+    init(request: [UInt8], frame: FrameBuffer, foresee: @escaping ([UInt8]) -> PacketDropReason?) {
         self.request = request
         self.frame = frame
         self.foresee = foresee
@@ -82,7 +82,7 @@ final class OutboundExchange: ChannelInboundHandler {
     func timeOut() { self.end(.timeout(isConnected: self.isConnected)) }
 
     /// Completes the exchange, at most once.
-    func end(_ end: End) {
+    func end(_ end: Outcome) {
         guard !self.isOver else { return }
         self.isOver = true
         self.deadline?.cancel()

@@ -5,7 +5,7 @@ import NIOPosix
 /// Performs exchanges over TCP: connects, sends a request, receives its response and closes, all within a limited time.
 ///
 /// Confined to its event loop.
-final class StreamClient {
+final class GossipTCPClient {
     /// The concurrency limit: the gossip machine's 16 exchanges, plus a join and a state transfer.
     static let exchangesMax = 18
 
@@ -16,7 +16,7 @@ final class StreamClient {
     private var exchanges: [OutboundExchange] = []
 
     init(
-        exchangesMax: Int = StreamClient.exchangesMax,
+        exchangesMax: Int = GossipTCPClient.exchangesMax,
         frameMax: Int,
         timeout: TimeAmount,
         eventLoop: any EventLoop
@@ -40,8 +40,8 @@ final class StreamClient {
         to address: SocketAddress,
         request: [UInt8],
         timeout: TimeAmount? = nil,
-        foresee: @escaping ([UInt8]) -> PacketFault?,
-        completion: @escaping (OutboundExchange.End) -> Void
+        foresee: @escaping ([UInt8]) -> PacketDropReason?,
+        completion: @escaping (OutboundExchange.Outcome) -> Void
     ) -> Bool {
         guard self.exchanges.count < self.exchangesMax else { return false }
         let exchange = OutboundExchange(

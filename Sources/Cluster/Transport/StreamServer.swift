@@ -8,27 +8,27 @@ import NIOPosix
 /// milliseconds, so idle connections cannot lock members out for long.
 ///
 /// Confined to its event loop.
-final class StreamServer: @unchecked Sendable {
+final class GossipTCPServer: @unchecked Sendable {
     static let connectionsMax = 64
     /// The limit on the bytes of all incomplete requests together, as a multiple of the largest frame.
     private static let framesMax = 4
     /// The listen backlog: connections that the kernel may hold until they are accepted.
     private static let backlog: CInt = 128
 
-    struct Owner {
+    struct Callbacks {
         /// Returns a reason to drop a request, given its header.
-        var foresee: ([UInt8]) -> PacketFault?
+        var foresee: ([UInt8]) -> PacketDropReason?
         /// Returns the response to a request, or nil to close the connection.
         var answer: ([UInt8], SocketAddress?) -> [UInt8]?
         /// A request was dropped after this many bytes.
-        var dropped: (PacketFault, SocketAddress?, Int) -> Void
+        var dropped: (PacketDropReason, SocketAddress?, Int) -> Void
         /// A connection ended without a request: refused, broken or timed out.
         var ended: (TrafficCounters.Outcome, SocketAddress?, Int) -> Void
         /// Reports whether a response was written, and its size.
         var answered: (Bool, Int) -> Void
     }
 
-    let owner: Owner
+    let owner: Callbacks
     let frameMax: Int
     let timeout: TimeAmount
     private let eventLoop: any EventLoop
@@ -37,7 +37,7 @@ final class StreamServer: @unchecked Sendable {
     private var connections: [InboundExchange] = []
     private var bufferedBytes = 0
 
-    init(owner: Owner, frameMax: Int, timeout: TimeAmount, eventLoop: any EventLoop) {
+    init(owner: Callbacks, frameMax: Int, timeout: TimeAmount, eventLoop: any EventLoop) {
         self.owner = owner
         self.frameMax = frameMax
         self.timeout = timeout

@@ -1,5 +1,5 @@
 /// A boolean combination of conditions from another proxy's configuration.
-package indirect enum Expression: Hashable {
+package indirect enum ConditionExpression: Hashable {
     case constant(Bool)
     case condition(Condition)
     /// The client speaks TLS to the listener.
@@ -8,12 +8,12 @@ package indirect enum Expression: Hashable {
     case port(Int)
     /// A condition that Apus has no counterpart for.
     case unknown(String)
-    case not(Expression)
-    case all([Expression])
-    case any([Expression])
+    case not(ConditionExpression)
+    case all([ConditionExpression])
+    case any([ConditionExpression])
 
     /// Properties shared by all requests on a listener.
-    package struct Facts: Hashable {
+    package struct ListenerInfo: Hashable {
         /// Whether the listener uses TLS.
         package var isSecure: Bool
         /// Nil for a Unix socket.
@@ -29,7 +29,7 @@ package indirect enum Expression: Hashable {
     }
 
     /// Simplifies the expression for a given listener.
-    package func resolved(_ facts: Facts) -> Self {
+    package func resolved(_ facts: ListenerInfo) -> Self {
         switch self {
         case .constant, .condition, .unknown: return self
         case .secure: return .constant(facts.isSecure)
@@ -41,7 +41,7 @@ package indirect enum Expression: Hashable {
     }
 
     /// The negated expression, resolved for a listener.
-    private func opposite(_ facts: Facts) -> Self {
+    private func opposite(_ facts: ListenerInfo) -> Self {
         switch self {
         case .constant(let value): .constant(!value)
         case .condition(let condition): .condition(condition.opposite)
@@ -52,7 +52,7 @@ package indirect enum Expression: Hashable {
         }
     }
 
-    private static func joined(_ parts: [Self], _ facts: Facts, neutral: Bool) -> Self {
+    private static func joined(_ parts: [Self], _ facts: ListenerInfo, neutral: Bool) -> Self {
         var rest: [Self] = []
         for part in parts.map({ $0.resolved(facts) }) {
             switch part {

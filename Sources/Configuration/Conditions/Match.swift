@@ -51,7 +51,7 @@ package struct Match: Equatable {
 }
 
 /// Converts condition expressions to route matches.
-package struct Matcher {
+package struct MatchBuilder {
     /// The most matches that one expression may expand to.
     ///
     /// Each negated header doubles their number.
@@ -67,7 +67,7 @@ package struct Matcher {
     }
 
     /// Returns the matches equivalent to an expression: empty if it is never true, nil if it cannot be expressed.
-    package func matches(_ expression: Expression) -> [Match]? {
+    package func matches(_ expression: ConditionExpression) -> [Match]? {
         guard let alternatives = expression.alternatives() else { return nil }
         var all: [Match] = []
         for conditions in alternatives {

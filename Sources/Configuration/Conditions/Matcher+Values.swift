@@ -1,6 +1,6 @@
 // Conditions on paths, headers, cookies and query parameters.
 
-extension Matcher {
+extension MatchBuilder {
     /// Up to this many paths get a route each; more become one regular expression.
     private static let pathsApart = 4
 

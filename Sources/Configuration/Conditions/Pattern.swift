@@ -36,7 +36,7 @@ package struct Pattern: Hashable {
             case .prefix: plain + ".*"
             case .suffix: ".*" + plain
             case .part: ".*\(plain).*"
-            case .expression: Patterns.whole(text).expression
+            case .expression: PatternConversion.whole(text).expression
             case .whole: text
             case .anything: ".*"
             }

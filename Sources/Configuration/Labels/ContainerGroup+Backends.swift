@@ -13,7 +13,7 @@ extension ContainerGroup {
         port: Int?,
         portLabel: String,
         report: (_ container: Container, _ label: String, _ message: String) -> Void
-    ) -> [LabelledKeys] {
+    ) -> [LabelSettings] {
         containers.filter(\.isReady).compactMap { container in
             if port == nil, container.ports.count > 1 {
                 let ports = container.ports.map(String.init).joined(separator: ", ")
@@ -28,13 +28,13 @@ extension ContainerGroup {
                 return nil
             }
             guard let address = address(of: container, report) else { return nil }
-            var backend = LabelledKeys()
+            var backend = LabelSettings()
             backend.set(["name"], .text(container.name))
             backend.set(["address"], .text(Endpoint.ip(address, port: port).text))
             let beginning = "apus.backend."
             for (label, value) in container.labels.sorted(by: { $0.key < $1.key }) where label.hasPrefix(beginning) {
                 let key = String(label.dropFirst(beginning.count))
-                if ListedBackend.keys.contains(key), !AllowedKeys.backendLabels.contains(key) {
+                if BackendListEntry.keys.contains(key), !AllowedKeys.backendLabels.contains(key) {
                     report(container, label, "is ignored, because a backend has its container's address; remove it")
                 } else {
                     backend.set([key], .text(value), by: label)

@@ -15,8 +15,8 @@ struct ContainerGroup {
     /// The name of the group's default pool.
     var pool: String {
         guard let service = containers[0].service else { return "container" }
-        let name = Names.nameLike(service.name, length: 32)
-        return Names.isName(name) ? name : "service"
+        let name = NameSyntax.nameLike(service.name, length: 32)
+        return NameSyntax.isName(name) ? name : "service"
     }
 
     /// Groups the enabled containers by Compose service, then merges groups with identical routes.
@@ -65,7 +65,7 @@ extension Container {
             return switch word {
             case "", "1", "t": (label, true)
             case "0", "f": (label, false)
-            default: (label, Tree.Value.plain(word).truth)
+            default: (label, ConfigurationTree.Value.plain(word).truth)
             }
         }
     }

@@ -20,11 +20,11 @@ package struct LabelReader: Sendable {
     }
 
     /// Returns the configuration fragments for all containers, and an error for each ignored label.
-    package func parts(of containers: [Container]) -> (parts: [ConfigurationPart], faults: [PartFault]) {
+    package func parts(of containers: [Container]) -> (parts: [ConfigurationFragment], faults: [FragmentError]) {
         let middlewares = TraefikLabels.middlewares(of: containers)
-        var faults: [PartFault] = []
+        var faults: [FragmentError] = []
         let parts = ContainerGroup.groups(of: containers).compactMap { group in
-            var draft = LabelledPart(of: group, among: containers, middlewares, reader: self)
+            var draft = LabelFragmentBuilder(of: group, among: containers, middlewares, reader: self)
             let part = draft.make()
             faults += draft.faults.filter { !faults.contains($0) }
             return part

@@ -1,5 +1,5 @@
 /// Route or pool settings that remember which label set each key.
-struct LabelledKeys {
+struct LabelSettings {
     private(set) var settings = Settings()
     /// The labels in their order, each with the path of a key.
     private var labels: [(path: [String], name: String)] = []
@@ -28,7 +28,7 @@ struct LabelledKeys {
     }
 
     /// The settings as a YAML tree, in which a value's line number is the number of its label.
-    var tree: Tree { Tree(.mapping(settings), locating: location) }
+    var tree: ConfigurationTree { ConfigurationTree(.mapping(settings), locating: location) }
 
     /// The first label; nil without any.
     var firstLabel: String? { labels.first { !$0.name.isEmpty }?.name }

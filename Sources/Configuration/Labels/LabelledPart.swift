@@ -2,7 +2,7 @@
 ///
 /// Keys are validated as in a file, and invalid labels are dropped one by one. If a dropped label might restrict
 /// access, its route responds 503.
-struct LabelledPart {
+struct LabelFragmentBuilder {
     /// The maximum number of labels per container.
     private static let labelMax = 1_000
     /// Dropping invalid labels can expose further errors, which the next pass finds.
@@ -11,8 +11,8 @@ struct LabelledPart {
     private let group: ContainerGroup
     private let containers: [Container]
     private let reader: LabelReader
-    private var site: LabelledSite
-    private var found: [PartFault] = []
+    private var site: LabelConfiguration
+    private var found: [FragmentError] = []
     private var isWhole = true
 
     /// Parses the labels.
@@ -31,14 +31,14 @@ struct LabelledPart {
         (self.group, self.containers, self.reader) = (group, containers, reader)
         let labels = group.newest.labels
         if labels.count > Self.labelMax {
-            site = LabelledSite()
+            site = LabelConfiguration()
             site.leaveOut("", "has more than \(Self.labelMax) labels, so all are ignored; remove some")
         } else {
             let own = TraefikLabels(labels)
             // The container's own middlewares win, since names such as `auth` are common.
             let all = own.middlewares.merging(middlewares) { own, _ in own }
-            let traefik = LabelledSite(traefik: own, middlewares: all, listeners: reader.listeners)
-            site = group.newest.hasOwnLabels ? LabelledSite(own: labels) : traefik
+            let traefik = LabelConfiguration(traefik: own, middlewares: all, listeners: reader.listeners)
+            site = group.newest.hasOwnLabels ? LabelConfiguration(own: labels) : traefik
             if group.newest.hasOwnLabels, !group.newest.isOff("traefik.enable") {
                 site.requireRestrictions(of: traefik)
             }
@@ -50,7 +50,7 @@ struct LabelledPart {
     }
 
     /// An error for each ignored label.
-    var faults: [PartFault] {
+    var faults: [FragmentError] {
         found.map { fault in
             var fault = fault
             fault.isWarning = isWhole
@@ -59,12 +59,12 @@ struct LabelledPart {
     }
 
     private mutating func leaveOut(_ label: String, of container: Container, _ message: String) {
-        let fault = PartFault(origin: container.origin, path: label, message: message)
+        let fault = FragmentError(origin: container.origin, path: label, message: message)
         if !found.contains(fault) { found.append(fault) }
     }
 
     /// Returns the fragment, or nil if nothing can be served.
-    mutating func make() -> ConfigurationPart? {
+    mutating func make() -> ConfigurationFragment? {
         namePools()
         let pools = readPools()
         site.routes = site.routes.map { checked($0, pools) }
@@ -75,7 +75,7 @@ struct LabelledPart {
         return part(of: site.routes.filter { !$0.isLost }, pools)
     }
 
-    private mutating func part(of routes: [LabelledRoute], _ pools: [String: LabelledKeys]) -> ConfigurationPart? {
+    private mutating func part(of routes: [LabelRoute], _ pools: [String: LabelSettings]) -> ConfigurationFragment? {
         var lists: [(listener: String, routes: [Setting])] = []
         var used: Set<String> = []
         for route in routes {
@@ -92,7 +92,7 @@ struct LabelledPart {
                     leaveOut(
                         "apus.listener",
                         of: group.newest,
-                        "must be a listener that accepts container routes (\(names)), got \(Shown.text(listener))"
+                        "must be a listener that accepts container routes (\(names)), got \(DiagnosticText.text(listener))"
                     )
                     continue
                 }
@@ -102,10 +102,10 @@ struct LabelledPart {
             }
         }
         guard !lists.isEmpty else { return nil }
-        var whole = LabelledKeys()
+        var whole = LabelSettings()
         for name in used.sorted() { whole.set(["pools", name], .mapping(pools[name]?.settings ?? Settings())) }
         for list in lists { whole.set(["listeners", list.listener, "routes"], .list(list.routes)) }
-        var part = ConfigurationPart(origin: group.origin, created: group.containers[0].created, tree: whole.tree)
+        var part = ConfigurationFragment(origin: group.origin, created: group.containers[0].created, tree: whole.tree)
         for route in routes {
             guard let prefix = route.stringPrefix, let regex = route.keys.settings["match.path_regex"]?.text else {
                 continue
@@ -138,12 +138,12 @@ struct LabelledPart {
     }
 
     private func title(of pool: String) -> String {
-        pool.isEmpty ? group.pool : "\(group.pool)-\(Names.nameLike(pool, length: 30))"
+        pool.isEmpty ? group.pool : "\(group.pool)-\(NameSyntax.nameLike(pool, length: 30))"
     }
 
     /// The pools that have backends, by their names.
-    private mutating func readPools() -> [String: LabelledKeys] {
-        var pools: [String: LabelledKeys] = [:]
+    private mutating func readPools() -> [String: LabelSettings] {
+        var pools: [String: LabelSettings] = [:]
         let wanted = Set(site.routes.flatMap { route in Self.poolPaths.compactMap { route.keys.settings[$0]?.text } })
         for pool in site.pools {
             guard wanted.contains(title(of: pool.name)) else {
@@ -157,7 +157,7 @@ struct LabelledPart {
                 continue
             }
             guard let owners = pool.owner.map({ self.owners(named: $0) }) ?? group else {
-                let owner = Shown.text(pool.owner ?? "")
+                let owner = DiagnosticText.text(pool.owner ?? "")
                 leaveOut(
                     pool.portLabel,
                     of: group.newest,
@@ -188,17 +188,17 @@ struct LabelledPart {
         return pools
     }
 
-    private mutating func readBackend(_ backend: LabelledKeys) -> LabelledKeys? {
+    private mutating func readBackend(_ backend: LabelSettings) -> LabelSettings? {
         var backend = backend
-        let missing = check(&backend, at: "pools.backends") { _ = ListedBackend.read($0) }
-        return isKnown(missing, among: ListedBackend.keys) ? backend : nil
+        let missing = check(&backend, at: "pools.backends") { _ = BackendListEntry.read($0) }
+        return isKnown(missing, among: BackendListEntry.keys) ? backend : nil
     }
 
-    private mutating func read(_ keys: LabelledKeys, _ backends: [LabelledKeys], named name: String) -> LabelledKeys? {
+    private mutating func read(_ keys: LabelSettings, _ backends: [LabelSettings], named name: String) -> LabelSettings? {
         var keys = keys
         keys.set(["backends"], .list(backends.map { .mapping($0.settings) }))
         let missing = check(&keys, at: "pools") {
-            _ = Pool.read(NamedField(name: name, keyLocation: $0.location, field: $0))
+            _ = Pool.read(NamedConfigurationValue(name: name, keyLocation: $0.location, field: $0))
         }
         return isKnown(missing, among: Pool.keys) ? keys : nil
     }
@@ -213,7 +213,7 @@ struct LabelledPart {
     }
 
     /// The label that sets a pool's port.
-    private func portLabel(of pool: LabelledPool) -> String {
+    private func portLabel(of pool: LabelPool) -> String {
         if !pool.portLabel.isEmpty { return pool.portLabel }
         if pool.owner != nil { return "apus.pool.port" }
         let name = pool.name.isEmpty ? group.pool : pool.name
@@ -234,14 +234,14 @@ struct LabelledPart {
 
     // MARK: Checks
 
-    private mutating func checked(_ route: LabelledRoute, _ pools: [String: LabelledKeys]) -> LabelledRoute {
+    private mutating func checked(_ route: LabelRoute, _ pools: [String: LabelSettings]) -> LabelRoute {
         var route = route
         // An unavailable mirror pool must not disable the route.
         if let copies = route.keys.settings["mirror.pool"]?.text, pools[copies] == nil {
             route.keys.replace(["mirror"], nil)
         }
-        let names = PoolNames(ofPart: site.pools.map { title(of: $0.name) }, first: PartContent.firstPool)
-        func read(_ field: Field) { _ = Route.read(field, pools: names, access: AccessKeys()) }
+        let names = PoolNames(ofPart: site.pools.map { title(of: $0.name) }, first: FragmentContent.firstPool)
+        func read(_ field: ConfigurationValue) { _ = Route.read(field, pools: names, access: AccessSettings()) }
         route.miss(check(&route.keys, at: "listeners.routes", by: read))
         if route.isClosed {
             var refusal = route.refusal.keys
@@ -255,14 +255,14 @@ struct LabelledPart {
     /// Removes and reports the labels that fail validation.
     ///
     /// - Returns: The paths of the removed keys; an empty path for an error that no single label caused.
-    private mutating func check(_ keys: inout LabelledKeys, at schemaPath: String, by read: (Field) -> Void)
+    private mutating func check(_ keys: inout LabelSettings, at schemaPath: String, by read: (ConfigurationValue) -> Void)
         -> [[String]]
     {
         var missing: [[String]] = []
         for _ in 0..<Self.roundMax {
-            let report = FaultReport(ofPart: group.origin)
+            let report = ValidationReport(ofPart: group.origin)
             let tree = keys.tree
-            read(Field(value: tree.value, location: tree.location, path: "", report: report, schemaPath: schemaPath))
+            read(ConfigurationValue(value: tree.value, location: tree.location, path: "", report: report, schemaPath: schemaPath))
             report.check(regex: reader.checkRegex, file: reader.checkFile)
             guard let errors = report.finish()?.errors else { return missing }
             var labels: Set<String> = []

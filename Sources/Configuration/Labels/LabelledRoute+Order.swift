@@ -1,4 +1,4 @@
-extension [LabelledRoute] {
+extension [LabelRoute] {
     /// Appends the routes of a lower-priority router.
     mutating func addBehind(_ more: Self) {
         let former = self
@@ -8,7 +8,7 @@ extension [LabelledRoute] {
     }
 }
 
-extension LabelledRoute {
+extension LabelRoute {
     /// One copy of the route per listener.
     fileprivate var byListener: [Self] {
         listeners.map { listener in

@@ -1,6 +1,6 @@
 // Apus labels, which mirror configuration keys: `apus.pool.health_check.path`.
 
-extension LabelledSite {
+extension LabelConfiguration {
     /// Keys whose values are lists; none of their elements has a comma.
     private static let listKeys: Set<String> = [
         "host", "methods", "client", "not", "except", "remove", "origins", "headers", "expose_headers", "copy_headers",
@@ -38,7 +38,7 @@ extension LabelledSite {
         // The name may be a misspelling of another route, which would then be unprotected.
         for route in routes where route.isGuarded && route.keys.settings["match"] == nil && routes.count > 1 {
             hasUnknown = true
-            let beginning = route.name.isEmpty ? "apus.route" : "apus.routes.\(Shown.line(route.name))"
+            let beginning = route.name.isEmpty ? "apus.route" : "apus.routes.\(DiagnosticText.line(route.name))"
             leaveOut(
                 route.keys.firstLabel ?? "",
                 "is for a route without a match, so all routes respond 503; correct its name, or add "
@@ -53,7 +53,7 @@ extension LabelledSite {
     }
 
     private mutating func set(_ words: ArraySlice<String>, of route: String, to value: String, by label: String) {
-        if !routes.contains(where: { $0.name == route }) { routes.append(LabelledRoute(name: route)) }
+        if !routes.contains(where: { $0.name == route }) { routes.append(LabelRoute(name: route)) }
         guard let index = routes.firstIndex(where: { $0.name == route }) else { return }
         let path = Self.path(words)
         routes[index].keys.set(path, Self.setting(value, at: path), by: label)
@@ -73,7 +73,7 @@ extension LabelledSite {
         if let port = Quantity.integer(value), (1...65_535).contains(port) {
             (pools[pool].port, pools[pool].portLabel) = (port, label)
         } else {
-            leaveOut(label, "must be a port of the container, 1 to 65535, got \(Shown.text(value))")
+            leaveOut(label, "must be a port of the container, 1 to 65535, got \(DiagnosticText.text(value))")
         }
     }
 

@@ -1,4 +1,4 @@
-extension LabelledSite {
+extension LabelConfiguration {
     /// Traefik's conventional entry point names, which map to the default listener unless one has that name.
     private static let usualEntrances: Set<String> = ["web", "websecure", "http", "https"]
     /// The most routes that the routers of one container may expand to.
@@ -18,7 +18,7 @@ extension LabelledSite {
         for name in services { readService(services.count == 1 ? "" : name, labels.services[name] ?? []) }
         let routers = labels.routers.map { TraefikRouter(name: $0.key, options: $0.value, services: services) }
         let plain = Set(routers.filter { $0.isPlain(among: routers) }.map(\.name))
-        var (redirects, unprotected): ([LabelledRoute], [LabelledRoute]) = ([], [])
+        var (redirects, unprotected): ([LabelRoute], [LabelRoute]) = ([], [])
         var routeCount = 0
         for router in routers.sorted(by: { ($1.priority, $0.name) < ($0.priority, $1.name) }) {
             let more = router.routes(middlewares, listeners: listeners, of: &self)

@@ -1,8 +1,8 @@
 /// The routes and pools that a container's labels define.
-struct LabelledSite {
-    var routes: [LabelledRoute] = []
+struct LabelConfiguration {
+    var routes: [LabelRoute] = []
     /// The default pool, whose name is empty, followed by the named pools.
-    var pools = [LabelledPool(name: "")]
+    var pools = [LabelPool(name: "")]
     /// An error for each ignored label.
     private(set) var faults: [(label: String, message: String)] = []
 
@@ -25,16 +25,16 @@ struct LabelledSite {
     /// Returns the index of the named pool, creating the pool if needed.
     mutating func pool(_ name: String) -> Int {
         if let index = pools.firstIndex(where: { $0.name == name }) { return index }
-        pools.append(LabelledPool(name: name))
+        pools.append(LabelPool(name: name))
         return pools.count - 1
     }
 }
 
-struct LabelledRoute {
+struct LabelRoute {
     /// The name used in labels; empty for the default route.
     var name = ""
     /// The same keys as an entry of `routes`.
-    var keys = LabelledKeys()
+    var keys = LabelSettings()
     /// The listeners that get the route; empty for the default listener.
     var listeners: [String] = []
     /// Whether the route responds 503 because an access restriction cannot be applied.
@@ -45,7 +45,7 @@ struct LabelledRoute {
     var stringPrefix: String?
 
     /// Keys that can be dropped without weakening access control.
-    private static let harmlessKeys = Set(Route.actionKeys + Answers.keys + ["cors", "request_id"])
+    private static let harmlessKeys = Set(Route.actionKeys + ResponseSettings.keys + ["cors", "request_id"])
         .subtracting(guardKeys)
     private static let guardKeys = ["basic_auth", "forward_auth", "jwt", "openid", "ban", "rate_limit", "client_limit"]
 
@@ -73,11 +73,11 @@ struct LabelledRoute {
     }
 }
 
-struct LabelledPool {
+struct LabelPool {
     /// The name used in labels.
     var name: String
     /// The same keys as an entry of `pools`, except for `backends`.
-    var keys = LabelledKeys()
+    var keys = LabelSettings()
     /// The container port; nil uses the exposed port.
     var port: Int?
     var portLabel = ""

@@ -1,11 +1,11 @@
 extension TraefikChain {
     /// Blocks the route and reports an access control option that cannot be applied.
-    mutating func refuse(_ option: Option, _ site: inout LabelledSite, _ remedy: String) {
+    mutating func refuse(_ option: Option, _ site: inout LabelConfiguration, _ remedy: String) {
         route.isClosed = true
         site.leaveOut(option.label, "cannot be applied, so its route responds 503; \(remedy)")
     }
 
-    mutating func askForPassword(_ options: [Option], _ site: inout LabelledSite) {
+    mutating func askForPassword(_ options: [Option], _ site: inout LabelConfiguration) {
         for option in options {
             switch option.rest {
             case "users":
@@ -30,7 +30,7 @@ extension TraefikChain {
         }
     }
 
-    mutating func askService(_ options: [Option], _ site: inout LabelledSite) {
+    mutating func askService(_ options: [Option], _ site: inout LabelConfiguration) {
         for option in options {
             switch option.rest {
             case "address":
@@ -55,7 +55,7 @@ extension TraefikChain {
         }
     }
 
-    mutating func limitClients(_ options: [Option], _ site: inout LabelledSite) {
+    mutating func limitClients(_ options: [Option], _ site: inout LabelConfiguration) {
         // Requests for an invalid rule would fall through to an unrestricted route of the container.
         if route.isLost { route.isClosed = true }
         for option in options {
@@ -68,7 +68,7 @@ extension TraefikChain {
         }
     }
 
-    mutating func limitRate(_ options: [Option], _ site: inout LabelledSite) {
+    mutating func limitRate(_ options: [Option], _ site: inout LabelConfiguration) {
         route.keys.set(["rate_limit", "key"], "client_ip", by: options[0].label)
         for option in options {
             switch option.rest {

@@ -23,7 +23,7 @@ extension TraefikChain {
     ]
 
     /// Applies the middleware `headers`.
-    mutating func changeFields(_ options: [Option], _ site: inout LabelledSite) {
+    mutating func changeFields(_ options: [Option], _ site: inout LabelConfiguration) {
         for option in options {
             let key = option.rest
             if let name = Self.fields[key] {
@@ -46,7 +46,7 @@ extension TraefikChain {
         _ key: String,
         _ option: Option,
         _ options: [Option],
-        _ site: inout LabelledSite
+        _ site: inout LabelConfiguration
     ) {
         switch key {
         case "accesscontrolmaxage": route.keys.set(["cors", "max_age"], .text(option.value + "s"), by: option.label)
@@ -74,7 +74,7 @@ extension TraefikChain {
         to value: String,
         in changes: String,
         _ option: Option,
-        _ site: inout LabelledSite
+        _ site: inout LabelConfiguration
     ) {
         guard !value.isEmpty else {
             route.keys.append(.text(name), to: [changes, "remove"], by: option.label)

@@ -14,12 +14,12 @@ extension TraefikChain {
     }
 
     /// Converts `redirectregex` to a redirect if it changes only the scheme, host and path prefix.
-    mutating func redirectByExpression(_ options: [Option], _ site: inout LabelledSite) {
+    mutating func redirectByExpression(_ options: [Option], _ site: inout LabelConfiguration) {
         guard let expression = options.first(where: { $0.rest == "regex" }),
             let replacement = options.first(where: { $0.rest == "replacement" })
         else { return }
         let hosts = match.hosts.filter { !$0.hasPrefix("*") }
-        guard let change = URLChange(expression.value, replacement.value),
+        guard let change = RegexRedirect(expression.value, replacement.value),
             let host = change.host ?? hosts.first(where: { $0.hasPrefix("www.") }),
             !Template(change.target + change.path).hasValues
         else {
@@ -46,7 +46,7 @@ extension TraefikChain {
 }
 
 /// A `redirectregex` pattern and replacement in one of the common forms.
-private struct URLChange {
+private struct RegexRedirect {
     /// The host to match; nil for the one that begins with `www.`.
     var host: String?
     var scheme: String

@@ -14,8 +14,8 @@ struct TraefikChain {
     /// A label of the middleware that authenticates clients; nil if there is none.
     private var authenticationLabel: String?
     /// Routes to try before the main one, such as redirects.
-    private var first: [LabelledRoute] = []
-    var route: LabelledRoute
+    private var first: [LabelRoute] = []
+    var route: LabelRoute
     let match: Match
     /// The name of the rule label.
     private let rule: String
@@ -24,7 +24,7 @@ struct TraefikChain {
     /// The allowed networks and the label that lists them; nil allows all clients.
     var clients: (networks: [String], label: String)?
 
-    init(route: LabelledRoute, match: Match, rule: String) {
+    init(route: LabelRoute, match: Match, rule: String) {
         (self.route, self.match, self.rule) = (route, match, rule)
     }
 
@@ -39,7 +39,7 @@ struct TraefikChain {
         _ names: String,
         by label: String,
         _ all: TraefikLabels.Objects,
-        _ site: inout LabelledSite
+        _ site: inout LabelConfiguration
     ) {
         for name in names.labelElements.map(Self.name) {
             guard middlewareCount < Self.middlewareLimit else {
@@ -55,7 +55,7 @@ struct TraefikChain {
                 route.isClosed = true
                 site.leaveOut(
                     label,
-                    "no container defines the middleware \(Shown.text(name)), so its route responds 503; "
+                    "no container defines the middleware \(DiagnosticText.text(name)), so its route responds 503; "
                         + "write it as a label, or remove it here"
                 )
                 continue
@@ -71,7 +71,7 @@ struct TraefikChain {
         }
     }
 
-    private mutating func apply(_ kind: String, _ options: [Option], _ site: inout LabelledSite) {
+    private mutating func apply(_ kind: String, _ options: [Option], _ site: inout LabelConfiguration) {
         if ["basicauth", "forwardauth"].contains(kind), let option = options.first {
             // Traefik requires a client to pass both, and a route has only one.
             guard authenticationLabel == nil || authenticationLabel == option.label else {
@@ -92,12 +92,12 @@ struct TraefikChain {
         case "redirectregex": redirectByExpression(options, &site)
         case "stripprefix":
             for option in options where option.rest == "prefixes" {
-                prefixes += option.value.labelElements.map { (Matcher.withoutFinalSlash($0), option.label) }
+                prefixes += option.value.labelElements.map { (MatchBuilder.withoutFinalSlash($0), option.label) }
             }
         case "addprefix":
             for option in options where option.rest == "prefix" {
                 guard let prefix = site.literal(option.value, of: option.label)?.text else { continue }
-                let path = Matcher.withoutFinalSlash(prefix) + "${path}"
+                let path = MatchBuilder.withoutFinalSlash(prefix) + "${path}"
                 route.keys.set(["rewrite", "path"], .text(path), by: option.label)
             }
         default:
@@ -111,26 +111,26 @@ struct TraefikChain {
     }
 
     /// Adds a route for the same requests before this one.
-    mutating func precede(for match: Match? = nil, _ change: (inout LabelledKeys) -> Void) {
-        var route = LabelledRoute(name: self.route.name, listeners: self.route.listeners, isLost: self.route.isLost)
+    mutating func precede(for match: Match? = nil, _ change: (inout LabelSettings) -> Void) {
+        var route = LabelRoute(name: self.route.name, listeners: self.route.listeners, isLost: self.route.isLost)
         set(match ?? self.match, of: &route)
         change(&route.keys)
         first.append(route)
     }
 
-    private func set(_ match: Match, of route: inout LabelledRoute) {
+    private func set(_ match: Match, of route: inout LabelRoute) {
         let settings = match.settings(replacesPrefix: false)
         if !settings.isEmpty { route.keys.set(["match"], .mapping(settings), by: rule) }
     }
 
-    func routes(_ site: inout LabelledSite) -> [LabelledRoute] {
+    func routes(_ site: inout LabelConfiguration) -> [LabelRoute] {
         var routes = routesByPath(&site)
         guard let clients else { return routes }
         for index in routes.indices where !routes[index].isRedirect {
             let networks = clients.networks.map { Setting.text($0) }
             routes[index].keys.set(["match", "client"], .list(networks), by: clients.label)
         }
-        var refusal = LabelledRoute(name: route.name, listeners: route.listeners, isLost: route.isLost)
+        var refusal = LabelRoute(name: route.name, listeners: route.listeners, isLost: route.isLost)
         set(match, of: &refusal)
         refusal.keys.set(["respond", "status"], "403", by: clients.label)
         return routes + [refusal]
@@ -138,7 +138,7 @@ struct TraefikChain {
 
     // MARK: Paths
 
-    private func routesByPath(_ site: inout LabelledSite) -> [LabelledRoute] {
+    private func routesByPath(_ site: inout LabelConfiguration) -> [LabelRoute] {
         var routes = first
         for (prefix, label) in prefixes where prefix != "/" {
             guard let path = Match.Path.both(match.path, .prefix(prefix)) else { continue }

@@ -33,17 +33,17 @@ struct TraefikRouter {
     func routes(
         _ middlewares: TraefikLabels.Objects,
         listeners: [String],
-        of site: inout LabelledSite
-    ) -> [LabelledRoute] {
+        of site: inout LabelConfiguration
+    ) -> [LabelRoute] {
         let rule = option("rule")
-        var route = LabelledRoute(name: name, listeners: Array(listeners.prefix(1)))
+        var route = LabelRoute(name: name, listeners: Array(listeners.prefix(1)))
         if let option = option("entrypoints") {
             guard let entrances = site.entrances(option, among: listeners) else { return [] }
             if !entrances.isEmpty { route.listeners = entrances }
         }
         for option in options { check(option, &route, &site) }
         if let rule { choosePool(for: &route, rule, &site) }
-        var expression = Expression.constant(false)
+        var expression = ConditionExpression.constant(false)
         let matches: [Match]
         do throws(TraefikRule.Problem) {
             expression = try Self.expression(of: rule, named: name)
@@ -54,7 +54,7 @@ struct TraefikRouter {
             matches = [Match()]
         }
         var restrictsAccess = false
-        func expand(_ match: Match, _ site: inout LabelledSite) -> [LabelledRoute] {
+        func expand(_ match: Match, _ site: inout LabelConfiguration) -> [LabelRoute] {
             var chain = TraefikChain(route: route, match: match, rule: rule?.label ?? "")
             if let option = option("middlewares") { chain.apply(option.value, by: option.label, middlewares, &site) }
             if chain.route.isGuarded || chain.clients != nil { restrictsAccess = true }
@@ -75,14 +75,14 @@ struct TraefikRouter {
     }
 
     /// Matches for the paths that Traefik's `PathPrefix` covers and `path_prefix` does not, such as `/admin.php` for `/admin`.
-    private static func stringPrefixMatches(of rule: Expression, beyond matches: [Match]) -> [(Match, prefix: String?)]
+    private static func stringPrefixMatches(of rule: ConditionExpression, beyond matches: [Match]) -> [(Match, prefix: String?)]
     {
         let conditions = (rule.alternatives() ?? []).joined().compactMap(\.self)
         let prefixes = conditions.filter { $0.subject == .path }.flatMap(\.patterns).filter { $0.kind == .prefix }
         var found: [(Match, prefix: String?)] = []
         for var match in matches {
             guard case .prefix(let path) = match.path,
-                let pattern = prefixes.first(where: { Matcher.encoded($0.text) == path })
+                let pattern = prefixes.first(where: { MatchBuilder.encoded($0.text) == path })
             else { continue }
             match.path = .expression(pattern.expression)
             found.append((match, path))
@@ -90,29 +90,29 @@ struct TraefikRouter {
         // A prefix that is combined with another path condition has become part of a regex.
         guard matches.contains(where: { if case .expression = $0.path { true } else { false } }) else { return found }
         let known = matches + found.map(\.0)
-        let exact = Matcher(refuses: true, writesOpposites: true).matches(rule) ?? []
+        let exact = MatchBuilder(refuses: true, writesOpposites: true).matches(rule) ?? []
         return found + exact.filter { !known.contains($0) }.map { ($0, nil) }
     }
 
-    private static func expression(of rule: Option?, named name: String) throws(TraefikRule.Problem) -> Expression {
+    private static func expression(of rule: Option?, named name: String) throws(TraefikRule.ParseError) -> ConditionExpression {
         guard let rule else {
-            throw TraefikRule.Problem(
-                text: "the router \(Shown.text(name)) has no rule; add traefik.http.routers.\(Shown.line(name)).rule"
+            throw TraefikRule.ParseError(
+                text: "the router \(DiagnosticText.text(name)) has no rule; add traefik.http.routers.\(DiagnosticText.line(name)).rule"
             )
         }
-        return try TraefikRule.expression(of: rule.value).resolved(Expression.Facts())
+        return try TraefikRule.expression(of: rule.value).resolved(ConditionExpression.ListenerInfo())
     }
 
-    private static func matches(of expression: Expression) throws(TraefikRule.Problem) -> [Match] {
-        guard let matches = Matcher(writesOpposites: true).matches(expression), !matches.isEmpty else {
-            throw TraefikRule.Problem(
+    private static func matches(of expression: ConditionExpression) throws(TraefikRule.ParseError) -> [Match] {
+        guard let matches = MatchBuilder(writesOpposites: true).matches(expression), !matches.isEmpty else {
+            throw TraefikRule.ParseError(
                 text: "cannot be converted to a route match; simplify it, or split it into several routers"
             )
         }
         return matches
     }
 
-    private func check(_ option: Option, _ route: inout LabelledRoute, _ site: inout LabelledSite) {
+    private func check(_ option: Option, _ route: inout LabelRoute, _ site: inout LabelConfiguration) {
         switch option.kind {
         case "rule", "entrypoints", "middlewares", "service", "priority", "rulesyntax", "observability": break
         // TLS and certificates are configured on the listener.
@@ -130,7 +130,7 @@ struct TraefikRouter {
     private var isIdle: Bool { option("service")?.value.lowercased() == "noop@internal" }
 
     /// Points the route at the router's service, or blocks it if the service is ambiguous or not in this container.
-    private func choosePool(for route: inout LabelledRoute, _ rule: Option, _ site: inout LabelledSite) {
+    private func choosePool(for route: inout LabelRoute, _ rule: Option, _ site: inout LabelConfiguration) {
         guard !isIdle else { return }
         guard let written = option("service") else {
             guard services.count > 1 else { return }

@@ -1,6 +1,6 @@
 /// Parses a Traefik router rule, such as ``Host(`shop.example.com`) && PathPrefix(`/api`)``.
 struct TraefikRule {
-    struct Problem: Error {
+    struct ParseError: Error {
         var text: String
     }
 
@@ -10,13 +10,13 @@ struct TraefikRule {
     private var rest: Substring
     private var depth = 0
 
-    static func expression(of text: String) throws(Problem) -> Expression {
-        guard text.utf8.count <= lengthMax else { throw Problem(text: "must be at most \(lengthMax) bytes long") }
+    static func expression(of text: String) throws(ParseError) -> ConditionExpression {
+        guard text.utf8.count <= lengthMax else { throw ParseError(text: "must be at most \(lengthMax) bytes long") }
         // Label files keep the quotes around values, and no rule begins with a quote.
         let isQuoted = text.count > 1 && text.first == text.last && ["\"", "'"].contains(text.first)
         var rule = Self(rest: isQuoted ? text.dropFirst().dropLast() : text[...])
         let expression = try rule.alternatives()
-        guard rule.next == nil else { throw Problem(text: "has a syntax error at \(Shown.text(String(rule.rest)))") }
+        guard rule.next == nil else { throw ParseError(text: "has a syntax error at \(DiagnosticText.text(String(rule.rest)))") }
         return expression
     }
 
@@ -38,14 +38,14 @@ struct TraefikRule {
         return true
     }
 
-    private mutating func expect(_ sign: String) throws(Problem) {
+    private mutating func expect(_ sign: String) throws(ParseError) {
         guard !skip(sign) else { return }
-        let place = rest.isEmpty ? "at its end" : "before \(Shown.text(String(rest)))"
-        throw Problem(text: "lacks \(sign) \(place)")
+        let place = rest.isEmpty ? "at its end" : "before \(DiagnosticText.text(String(rest)))"
+        throw ParseError(text: "lacks \(sign) \(place)")
     }
 
     /// Parses a string in backticks, or in double quotes with backslash escapes.
-    private mutating func argument() throws(Problem) -> String {
+    private mutating func argument() throws(ParseError) -> String {
         if let quote = next, quote == "`" || quote == "\"" {
             var text = ""
             rest = rest.dropFirst()
@@ -55,27 +55,27 @@ struct TraefikRule {
                 text.append(isEscape ? rest.removeFirst() : character)
             }
         }
-        throw Problem(text: "needs values in backticks, such as Host(`shop.example.com`)")
+        throw ParseError(text: "needs values in backticks, such as Host(`shop.example.com`)")
     }
 
     // MARK: Conditions
 
-    private mutating func alternatives() throws(Problem) -> Expression {
+    private mutating func alternatives() throws(ParseError) -> ConditionExpression {
         var parts = [try conjunction()]
         while skip("||") { parts.append(try conjunction()) }
         return parts.count == 1 ? parts[0] : .any(parts)
     }
 
-    private mutating func conjunction() throws(Problem) -> Expression {
+    private mutating func conjunction() throws(ParseError) -> ConditionExpression {
         var parts = [try operand()]
         while skip("&&") { parts.append(try operand()) }
         return parts.count == 1 ? parts[0] : .all(parts)
     }
 
-    private mutating func operand() throws(Problem) -> Expression {
+    private mutating func operand() throws(ParseError) -> ConditionExpression {
         depth += 1
         defer { depth -= 1 }
-        guard depth <= Self.depthMax else { throw Problem(text: "is nested too deeply") }
+        guard depth <= Self.depthMax else { throw ParseError(text: "is nested too deeply") }
         if skip("!") { return .not(try operand()) }
         if skip("(") {
             let inner = try alternatives()
@@ -92,18 +92,18 @@ struct TraefikRule {
         return try Self.condition(name, values)
     }
 
-    private static func condition(_ name: String, _ values: [String]) throws(Problem) -> Expression {
+    private static func condition(_ name: String, _ values: [String]) throws(ParseError) -> ConditionExpression {
         /// Builds a condition from a name and a value.
-        func named(_ subject: (String) -> Condition.Subject, _ kind: Pattern.Kind) throws(Problem) -> Expression {
+        func named(_ subject: (String) -> Condition.Subject, _ kind: Pattern.Kind) throws(ParseError) -> ConditionExpression {
             // Older Traefik versions use a single `name=value` argument.
             let parts = values.count == 1 ? values[0].split(separator: "=", maxSplits: 1).map(String.init) : values
-            guard parts.count == 2 else { throw Problem(text: "\(name) needs a name and a value") }
+            guard parts.count == 2 else { throw ParseError(text: "\(name) needs a name and a value") }
             return .condition(subject(parts[0]), [Pattern(kind: kind, text: parts[1])])
         }
         switch name.lowercased() {
         case "host", "hostheader":
             if let url = values.first(where: { $0.contains("/") }) {
-                throw Problem(text: "needs a host without scheme and path, got \(Shown.text(url))")
+                throw ParseError(text: "needs a host without scheme and path, got \(DiagnosticText.text(url))")
             }
             return .condition(.host, values.map { .exact($0) })
         case "hostregexp":
@@ -125,7 +125,7 @@ struct TraefikRule {
         case "headerregexp", "headersregexp": return try named(Condition.Subject.header, .expression)
         case "query": return try named(Condition.Subject.query, .exact)
         case "queryregexp": return try named(Condition.Subject.query, .expression)
-        default: throw Problem(text: "has the unknown matcher \(Shown.text(name))")
+        default: throw ParseError(text: "has the unknown matcher \(DiagnosticText.text(name))")
         }
     }
 

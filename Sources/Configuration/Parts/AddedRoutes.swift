@@ -6,7 +6,7 @@
 /// An ``OpenedListener`` uses Gateway API precedence, and objects may share a host and path.
 ///
 /// Routes for different exact hosts never match the same request, so each ``RouteBucket`` is sorted separately.
-struct AddedRoutes {
+struct DynamicRoutes {
     /// The maximum number of routes per listener, static and dynamic.
     static let limit = 65_536
 
@@ -48,25 +48,25 @@ struct AddedRoutes {
 
     // MARK: Fragments
 
-    func hasRoom(for part: ReadPart) -> Bool { addedCount + count(of: part) <= room }
+    func hasRoom(for part: ParsedFragment) -> Bool { addedCount + count(of: part) <= room }
 
-    mutating func add(_ part: ReadPart) {
+    mutating func add(_ part: ParsedFragment) {
         addedCount += count(of: part)
         countWishes(of: part, by: 1)
         change(part) { $0.insert($1) }
     }
 
-    mutating func remove(_ part: ReadPart) {
+    mutating func remove(_ part: ParsedFragment) {
         addedCount -= count(of: part)
         countWishes(of: part, by: -1)
         change(part) { $0.remove($1) }
     }
 
     /// Invalidates a fragment's routes after the index of one of its pools changed.
-    mutating func renumber(_ part: ReadPart) { change(part) { $0.outdate($1) } }
+    mutating func renumber(_ part: ParsedFragment) { change(part) { $0.outdate($1) } }
 
     /// Calls `body` for each host of each of the fragment's routes on this listener.
-    private mutating func change(_ read: ReadPart, _ body: (inout RouteBucket, RouteBucket.Entry) -> Void) {
+    private mutating func change(_ read: ParsedFragment, _ body: (inout RouteBucket, RouteBucket.Entry) -> Void) {
         for (number, (name, route)) in read.content.routes.enumerated() where name == listener {
             for (host, claim) in RouteClaim.all(of: route.match, writtenPaths: read.part.writtenPaths).enumerated() {
                 let entry = RouteBucket.Entry(
@@ -83,7 +83,7 @@ struct AddedRoutes {
         }
     }
 
-    private mutating func countWishes(of read: ReadPart, by step: Int) {
+    private mutating func countWishes(of read: ParsedFragment, by step: Int) {
         for host in read.part.orderedHosts ?? [] where ordersCertificates {
             let count = wanted[host] ?? 0
             wantedBefore[host] = wantedBefore[host] ?? (count > 0)
@@ -92,7 +92,7 @@ struct AddedRoutes {
     }
 
     /// A route counts once for all its exact hosts, and once for each wildcard.
-    private func count(of part: ReadPart) -> Int {
+    private func count(of part: ParsedFragment) -> Int {
         part.content.routes.filter { $0.listener == listener }.reduce(0) { sum, added in
             let hosts = added.route.match.hosts
             let wildcards = hosts.count { RouteGroup.bucket(of: $0) == RouteGroup.widerBucket }
@@ -128,10 +128,10 @@ struct AddedRoutes {
     private func makeGroup(
         of entries: [RouteBucket.Entry],
         in bucket: Int,
-        owners: [Int: ReadPart],
+        owners: [Int: ParsedFragment],
         poolIndex: (String) -> Int
     ) -> RouteGroup {
-        var (routes, refusals, ordered) = ([Route](), [AgedFault](), [String: PartAge]())
+        var (routes, refusals, ordered) = ([Route](), [SortableFragmentError](), [String: FragmentAge]())
         routes.reserveCapacity(entries.count)
         var rest = entries[...]
         while let first = rest.first {
@@ -149,7 +149,7 @@ struct AddedRoutes {
             }
             if let reason {
                 refusals.append(
-                    AgedFault(PartFault(origin: read.part.origin, path: "", message: reason), of: read.part)
+                    SortableFragmentError(FragmentError(origin: read.part.origin, path: "", message: reason), of: read.part)
                 )
             }
             guard !free.isEmpty else { continue }
@@ -160,12 +160,12 @@ struct AddedRoutes {
                 ordered[host] = min(read.part.age, ordered[host] ?? read.part.age)
             }
         }
-        let hosts = ordered.map { RouteGroup.OrderedHost(age: $1, host: $0) }.sorted()
+        let hosts = ordered.map { RouteGroup.ACMEHost(age: $1, host: $0) }.sorted()
         return RouteGroup(bucket: bucket, routes: routes, refusals: refusals, orderedHosts: hosts)
     }
 
     /// The reason why a fragment may not claim a host and path; nil if it may.
-    private func refusal(of claim: RouteClaim, by part: ReadPart, oldest: ReadPart?) -> String? {
+    private func refusal(of claim: RouteClaim, by part: ParsedFragment, oldest: ParsedFragment?) -> String? {
         guard !isOpened else { return nil }
         let owner = isTaken(claim) ? "the node's own configuration" : oldest === part ? nil : oldest?.part.origin
         return owner.map { "\(claim.text) already belongs to \($0); change one of them" }

@@ -1,18 +1,18 @@
 /// The configuration contributed by one object of a dynamic source, such as a container or an Ingress.
-package struct ConfigurationPart: Sendable, Equatable {
+package struct ConfigurationFragment: Sendable, Equatable {
     /// The object's unique, human-readable name, such as `container shop-web-1`.
     package var origin: String
     /// The object's creation time in Unix seconds; the older fragment wins a conflict.
     package var created: Int
     private var sections: Sections
-    package var source = PartSource.docker
+    package var source = FragmentSource.docker
     /// The suffix of the pool names; nil uses the last word of the origin.
     package var ownScope: String?
     /// The backend list that the source supplies for each pool without `backends`, by pool name.
     package var lists: [String: String] = [:]
     package var certificates: [SuppliedCertificate] = []
     /// The CAs and client certificate for each pool with `tls`, by pool name.
-    package var backendTrust: [String: SuppliedTrust] = [:]
+    package var backendTrust: [String: SuppliedBackendTLS] = [:]
     /// The hosts that a `tls: auto` listener orders certificates for; nil for all hosts of the routes.
     package var orderedHosts: [String]?
     /// Maps each regex generated from a path to that path, which determines the route's ownership and rank.
@@ -23,7 +23,7 @@ package struct ConfigurationPart: Sendable, Equatable {
     package var isOperators = false
 
     /// The listeners that the fragment opens.
-    package var openedListeners: [OpenedListener] = []
+    package var openedListeners: [DynamicListener] = []
     /// The ``OpenedListener/template`` of each dynamic listener that gets the routes, by listener name.
     ///
     /// If not empty, static listeners get none of the routes.
@@ -34,13 +34,13 @@ package struct ConfigurationPart: Sendable, Equatable {
 
     /// As in the file: `pools` by name, and `listeners` by name with `routes`.
     private enum Sections: Equatable {
-        case tree(Tree)
+        case tree(ConfigurationTree)
         /// For sources that have thousands of parts.
         case settings(PackedSettings)
     }
 
     /// Creates a fragment whose values have source locations.
-    package init(origin: String, created: Int, tree: Tree) {
+    package init(origin: String, created: Int, tree: ConfigurationTree) {
         (self.origin, self.created, self.sections) = (origin, created, .tree(tree))
     }
 
@@ -48,23 +48,23 @@ package struct ConfigurationPart: Sendable, Equatable {
         (self.origin, self.created, self.sections) = (origin, created, .settings(PackedSettings(settings)))
     }
 
-    package var tree: Tree {
+    package var tree: ConfigurationTree {
         switch sections {
         case .tree(let tree): tree
-        case .settings(let packed): Tree(.mapping(packed.settings)) { _ in SourceLocation(line: 0, column: 1) }
+        case .settings(let packed): ConfigurationTree(.mapping(packed.settings)) { _ in SourceLocation(line: 0, column: 1) }
         }
     }
 
-    package var age: PartAge { PartAge(created: created, origin: origin) }
+    package var age: FragmentAge { FragmentAge(created: created, origin: origin) }
 
     /// The suffix of the pool names.
     var scope: String {
-        ownScope ?? Names.nameLike(origin.split(separator: " ").last.map(String.init) ?? "", length: 64)
+        ownScope ?? NameSyntax.nameLike(origin.split(separator: " ").last.map(String.init) ?? "", length: 64)
     }
 }
 
 /// The sort key of fragments: oldest first, then by origin.
-package struct PartAge: Comparable, Sendable {
+package struct FragmentAge: Comparable, Sendable {
     var created: Int
     var origin: String
 
@@ -74,30 +74,30 @@ package struct PartAge: Comparable, Sendable {
 }
 
 /// Fragments by origin.
-package typealias PartTable = ShardedTable<ConfigurationPart>
+package typealias FragmentTable = ShardedTable<ConfigurationFragment>
 
-extension PartTable {
-    package init(_ parts: [ConfigurationPart]) {
+extension FragmentTable {
+    package init(_ parts: [ConfigurationFragment]) {
         self.init()
         for part in parts { self[part.origin] = part }
     }
 }
 
 /// A dynamic source of pools and routes; the raw value is its configuration section.
-package enum PartSource: String, Sendable, CaseIterable {
+package enum FragmentSource: String, Sendable, CaseIterable {
     case docker, kubernetes
 }
 
 /// The current contribution of one dynamic source.
 package struct SourceState: Sendable, Equatable {
-    package var parts: PartTable
+    package var parts: FragmentTable
     /// Errors and warnings about input that the source ignored.
-    package var faults: [PartFault]
+    package var faults: [FragmentError]
     /// Why the source cannot report changes; nil while it can.
     package var trouble: String?
 
-    package init(parts: [ConfigurationPart] = [], faults: [PartFault] = [], trouble: String? = nil) {
-        (self.parts, self.faults, self.trouble) = (PartTable(parts), faults, trouble)
+    package init(parts: [ConfigurationFragment] = [], faults: [FragmentError] = [], trouble: String? = nil) {
+        (self.parts, self.faults, self.trouble) = (FragmentTable(parts), faults, trouble)
     }
 }
 
@@ -120,7 +120,7 @@ package struct SuppliedCertificate: Sendable, Hashable {
 }
 
 /// Backend TLS material supplied by a dynamic source.
-package struct SuppliedTrust: Sendable, Hashable {
+package struct SuppliedBackendTLS: Sendable, Hashable {
     /// A human-readable name, such as `secret shop/backends`.
     package var name: String
     /// PEM: the CAs that verify backend certificates; nil disables verification.

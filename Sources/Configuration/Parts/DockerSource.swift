@@ -10,9 +10,9 @@ package struct DockerSource: Sendable, Equatable {
 
 extension DockerSource {
     /// `listeners` are the static listeners.
-    static func read(_ field: Field, among listeners: [Listener]) -> Self? {
+    static func read(_ field: ConfigurationValue, among listeners: [Listener]) -> Self? {
         guard let section = Section(field, keys: ["socket", "url", "listener"]) else { return nil }
-        var docker = Self(listeners: PartSource.docker.readListeners(section, among: listeners))
+        var docker = Self(listeners: FragmentSource.docker.readListeners(section, among: listeners))
         if let path = section.readOptional("socket", { $0.absolutePath(of: "the engine's socket") }) {
             docker.engine = .unix(path)
         }
@@ -23,7 +23,7 @@ extension DockerSource {
         return docker.listeners.isEmpty ? nil : docker
     }
 
-    private static func readEngine(_ field: Field) -> Endpoint? {
+    private static func readEngine(_ field: ConfigurationValue) -> Endpoint? {
         guard let url = field.webURL(expecting: "the URL of an engine, such as http://127.0.0.1:2375") else {
             return nil
         }
@@ -34,7 +34,7 @@ extension DockerSource {
             return nil
         }
         guard url.target.isEmpty || url.target == "/" else {
-            field.fail("must have no path; remove \(Shown.text(String(url.target)))")
+            field.fail("must have no path; remove \(DiagnosticText.text(String(url.target)))")
             return nil
         }
         return url.address

@@ -2,32 +2,32 @@
 ///
 /// Pool indices stay stable, except that the last pools move to fill gaps, so successive configurations share all
 /// unchanged data.
-struct JoinedParts {
+struct MergedFragments {
     /// The maximum number of pools per node, static and dynamic.
     private static let poolLimit = 16_384
 
     let file: Configuration
     private(set) var configuration: Configuration
-    private(set) var faults: [PartFault] = []
+    private(set) var faults: [FragmentError] = []
     /// Keyed by listener index.
-    private var routes: [Int: AddedRoutes] = [:]
+    private var routes: [Int: DynamicRoutes] = [:]
     /// Keyed by pool name.
     private var poolIndices = ShardedTable<Int>()
     /// The fragments with diagnostics and those with certificates, keyed by origin.
-    private var faulty = ShardedTable<ReadPart>()
-    private var certifying = ShardedTable<ReadPart>()
+    private var faulty = ShardedTable<ParsedFragment>()
+    private var certifying = ShardedTable<ParsedFragment>()
     /// The errors of fragments that were rejected entirely.
-    private var refusals: [AgedFault] = []
+    private var refusals: [SortableFragmentError] = []
     /// Warnings about hosts that get no ACME certificate, keyed by listener index.
-    private var tlsFaults: [Int: PartFault] = [:]
+    private var tlsFaults: [Int: FragmentError] = [:]
 
     /// Merges all fragments from scratch.
-    init(_ parts: ShardedTable<ReadPart>, to file: Configuration) {
+    init(_ parts: ShardedTable<ParsedFragment>, to file: Configuration) {
         (self.file, configuration) = (file, file)
         let all = Self.byAge(parts)
-        let open = Set(PartSource.allCases.flatMap(file.listeners(of:)).map(\.name))
+        let open = Set(FragmentSource.allCases.flatMap(file.listeners(of:)).map(\.name))
         for (index, listener) in file.listeners.enumerated() where open.contains(listener.name) {
-            routes[index] = AddedRoutes(to: listener, isOpened: false)
+            routes[index] = DynamicRoutes(to: listener, isOpened: false)
             for fronts in all.compactMap({ $0.content.fronts[listener.name] }) {
                 configuration.listeners[index].acceptProxy += fronts.acceptProxy
                 configuration.listeners[index].trustedProxies += fronts.trustedProxies
@@ -38,7 +38,7 @@ struct JoinedParts {
         for opened in all.flatMap(\.part.openedListeners).sorted(by: { $0.port < $1.port }) {
             guard let model = models.first(where: { $0.name == opened.model }) else { continue }
             let listener = opened.made(like: model)
-            routes[configuration.listeners.count] = AddedRoutes(to: listener, isOpened: true)
+            routes[configuration.listeners.count] = DynamicRoutes(to: listener, isOpened: true)
             configuration.listeners.append(listener)
         }
         for (index, pool) in file.pools.enumerated() { poolIndices[pool.name] = index }
@@ -49,19 +49,19 @@ struct JoinedParts {
     ///
     /// That happens if listeners change, or while a fragment is rejected, since any change may make room for it.
     /// `fragments` is the full table after the change.
-    consuming func replacing(_ gone: [ReadPart], by come: [ReadPart], among parts: ShardedTable<ReadPart>) -> Self? {
+    consuming func replacing(_ gone: [ParsedFragment], by come: [ParsedFragment], among parts: ShardedTable<ParsedFragment>) -> Self? {
         let changesListeners = (gone + come).contains { !$0.part.openedListeners.isEmpty || !$0.content.fronts.isEmpty }
         guard refusals.isEmpty, !changesListeners else { return nil }
         replace(Self.byAge(gone), by: Self.byAge(come), among: parts)
         return refusals.isEmpty ? self : nil
     }
 
-    private static func byAge(_ parts: some Sequence<ReadPart>) -> [ReadPart] {
+    private static func byAge(_ parts: some Sequence<ParsedFragment>) -> [ParsedFragment] {
         parts.sorted { $0.part.age < $1.part.age }
     }
 
     /// Both lists are sorted oldest first.
-    private mutating func replace(_ gone: [ReadPart], by come: [ReadPart], among parts: ShardedTable<ReadPart>) {
+    private mutating func replace(_ gone: [ParsedFragment], by come: [ParsedFragment], among parts: ShardedTable<ParsedFragment>) {
         var freed: [String: Int] = [:]
         for old in gone {
             for index in Array(routes.keys) { routes[index]?.remove(old) }
@@ -72,7 +72,7 @@ struct JoinedParts {
             if !new.content.faults.isEmpty { faulty[new.part.origin] = new }
             if new.hasCertificates { certifying[new.part.origin] = new }
             if let reason = refusal(of: new, poolCount: configuration.pools.count - freed.count) {
-                refusals.append(AgedFault(PartFault(origin: new.part.origin, path: "", message: reason), of: new.part))
+                refusals.append(SortableFragmentError(FragmentError(origin: new.part.origin, path: "", message: reason), of: new.part))
                 continue
             }
             for index in Array(routes.keys) { routes[index]?.add(new) }
@@ -93,7 +93,7 @@ struct JoinedParts {
     }
 
     /// The reason to reject a whole fragment; nil if it is accepted.
-    private func refusal(of part: ReadPart, poolCount: Int) -> String? {
+    private func refusal(of part: ParsedFragment, poolCount: Int) -> String? {
         if let pool = part.content.pools.first(where: { poolIndices[$0.name] != nil }) {
             return "the pool \(pool.name) is already defined elsewhere; rename one of them"
         }
@@ -101,7 +101,7 @@ struct JoinedParts {
             return "is ignored: a node has at most \(Self.poolLimit) pools"
         }
         return routes.values.allSatisfy { $0.hasRoom(for: part) }
-            ? nil : "is ignored: a listener has at most \(AddedRoutes.limit) routes"
+            ? nil : "is ignored: a listener has at most \(DynamicRoutes.limit) routes"
     }
 
     // MARK: Pools
@@ -112,7 +112,7 @@ struct JoinedParts {
     }
 
     /// Moves the last pools to indices that have become free.
-    private mutating func closeGaps(at indices: [Int], among parts: ShardedTable<ReadPart>) {
+    private mutating func closeGaps(at indices: [Int], among parts: ShardedTable<ParsedFragment>) {
         for gap in indices.sorted(by: >) {
             let last = configuration.pools.count - 1
             if gap < last {
@@ -143,7 +143,7 @@ struct JoinedParts {
             let hosts = configuration.listeners[index].added.flatMap(\.orderedHosts).sorted()
             let origin = "listener \(configuration.listeners[index].name)"
             let fault = configuration.listeners[index].certifyRoutes(and: hosts.map { .exact($0.host) }).map {
-                PartFault(origin: origin, path: "tls", message: $0, isWarning: true)
+                FragmentError(origin: origin, path: "tls", message: $0, isWarning: true)
             }
             if fault != tlsFaults[index] { (tlsFaults[index], hasOtherFaults) = (fault, true) }
         }
@@ -169,13 +169,13 @@ struct JoinedParts {
 
     // MARK: Diagnostics
 
-    private static func faults(of parts: some Sequence<ReadPart>) -> [AgedFault] {
-        parts.flatMap { read in read.content.faults.map { AgedFault($0, of: read.part) } }
+    private static func faults(of parts: some Sequence<ParsedFragment>) -> [SortableFragmentError] {
+        parts.flatMap { read in read.content.faults.map { SortableFragmentError($0, of: read.part) } }
     }
 
     private mutating func listFaults() {
         // Several listeners may reject a route for the same reason.
-        var seen: Set<PartFault> = []
+        var seen: Set<FragmentError> = []
         let ofRoutes = configuration.listeners.flatMap { $0.added.flatMap(\.refusals) }.filter {
             seen.insert($0.fault).inserted
         }
@@ -184,6 +184,6 @@ struct JoinedParts {
     }
 }
 
-extension ReadPart {
+extension ParsedFragment {
     fileprivate var hasCertificates: Bool { !content.certificates.isEmpty }
 }

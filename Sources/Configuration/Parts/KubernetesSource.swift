@@ -53,14 +53,14 @@ extension KubernetesSource {
     private static let listLimit = 256
 
     /// `listeners` are the static listeners; `others` are the node's other listening addresses.
-    static func read(_ field: Field, among listeners: [Listener], beside others: [Endpoint?]) -> Self? {
+    static func read(_ field: ConfigurationValue, among listeners: [Listener], beside others: [Endpoint?]) -> Self? {
         let keys = [
             "listener", "server", "token_file", "ca", "class", "controller", "without_class", "namespace_selector",
             "exclusive_hosts", "external_hosts", "config_map", "default_certificate", "publish_service",
             "publish_address", "gateways",
         ]
         guard let section = Section(field, keys: keys) else { return nil }
-        var source = Self(listeners: PartSource.kubernetes.readListeners(section, among: listeners))
+        var source = Self(listeners: FragmentSource.kubernetes.readListeners(section, among: listeners))
         source.server = section.readOptional("server", readServer)
         source.tokenFile = section.read("token_file", default: source.tokenFile) { $0.absolutePath(of: "a file") }
         source.authorities = section.read("ca", default: source.authorities) { $0.authorities() }
@@ -85,7 +85,7 @@ extension KubernetesSource {
         return source.listeners.isEmpty ? nil : source
     }
 
-    private static func readServer(_ field: Field) -> String? {
+    private static func readServer(_ field: ConfigurationValue) -> String? {
         guard let url = field.webURL(expecting: "the URL of an API server, such as https://10.0.0.1:6443") else {
             return nil
         }
@@ -96,21 +96,21 @@ extension KubernetesSource {
         return url.origin
     }
 
-    static func readObject(_ field: Field) -> String? {
+    static func readObject(_ field: ConfigurationValue) -> String? {
         let expected = "a namespace and a name, such as apus/apus"
         guard let text = field.text(expecting: expected) else { return nil }
         let names = text.split(separator: "/", omittingEmptySubsequences: false)
-        guard names.count == 2, names.allSatisfy({ Names.isDomain(String($0)) }) else {
+        guard names.count == 2, names.allSatisfy({ NameSyntax.isDomain(String($0)) }) else {
             field.failExpecting(expected)
             return nil
         }
         return text
     }
 
-    private static func readAddress(_ field: Field) -> String? {
+    private static func readAddress(_ field: ConfigurationValue) -> String? {
         let expected = "an IP address or a host name, without a port"
         guard let text = field.text(expecting: expected) else { return nil }
-        guard IPAddress(text) != nil || Names.isDomain(text) else {
+        guard IPAddress(text) != nil || NameSyntax.isDomain(text) else {
             field.failExpecting(expected)
             return nil
         }

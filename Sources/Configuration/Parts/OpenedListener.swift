@@ -1,5 +1,5 @@
 /// A listener opened by a dynamic source, with the settings of a static listener.
-package struct OpenedListener: Sendable, Equatable {
+package struct DynamicListener: Sendable, Equatable {
     /// Contains an `@`, unlike the names of static listeners.
     package var name: String
     /// The static listener that provides all settings except routes, certificates and HTTP/3.

@@ -1,5 +1,5 @@
 /// The pools and routes of one fragment, validated by the same rules as the file.
-struct PartContent: Sendable {
+struct FragmentContent: Sendable {
     /// Named `POOL@SCOPE`; empty if the fragment has errors.
     var pools: [Pool] = []
     /// The routes with their listeners' names; the fragment's own pools are numbered from ``firstPoolIndex``.
@@ -8,7 +8,7 @@ struct PartContent: Sendable {
     var certificates: [SuppliedCertificate] = []
     /// The proxies in front of each listener, by listener name.
     var fronts: [String: (acceptProxy: [AddressRange], trustedProxies: [AddressRange])] = [:]
-    var faults: [PartFault] = []
+    var faults: [FragmentError] = []
 
     /// Higher than any static pool index, since inherited listener settings may refer to static pools.
     static let firstPool = 1 << 32
@@ -16,7 +16,7 @@ struct PartContent: Sendable {
     private static let faultLimit = 20
 
     /// The access settings that dynamic routes inherit, by listener name.
-    typealias OpenListeners = [String: AccessKeys]
+    typealias OpenListeners = [String: AccessSettings]
 
     /// Parses a fragment and collects its errors.
     ///
@@ -29,15 +29,15 @@ struct PartContent: Sendable {
     ///   - checkRegex: Returns the error in a PCRE2 regex.
     ///   - checkFile: Returns the problems with a password hash.
     init(
-        _ part: ConfigurationPart,
+        _ part: ConfigurationFragment,
         for listeners: OpenListeners,
         checkRegex: (String) -> String?,
         checkFile: (ConfiguredFile) -> [FileProblem]
     ) {
         let allowedKeys = part.isOperators ? AllowedKeys.controllerConfigMap : AllowedKeys.tenant
-        let report = FaultReport(ofPart: part.origin, allowedKeys: allowedKeys)
+        let report = ValidationReport(ofPart: part.origin, allowedKeys: allowedKeys)
         let tree = part.tree
-        let root = Field(value: tree.value, location: tree.location, path: "", report: report)
+        let root = ConfigurationValue(value: tree.value, location: tree.location, path: "", report: report)
         var read: [(listener: String, route: Route, path: String)] = []
         if tree.value != .mapping([]), let section = Section(root, keys: ["pools", "listeners"]) {
             let named = section.field("pools")?.named("pools", limit: Configuration.poolLimit) ?? []
@@ -57,13 +57,13 @@ struct PartContent: Sendable {
         report.check(regex: checkRegex, file: checkFile)
         let errors = report.finish()?.errors ?? []
         faults = (errors + report.warnings).prefix(Self.faultLimit).map { error in
-            PartFault(origin: part.origin, path: error.path, message: error.message, isWarning: error.isWarning)
+            FragmentError(origin: part.origin, path: error.path, message: error.message, isWarning: error.isWarning)
         }
         for certificate in part.certificates {
             let problems = checkFile(.suppliedCertificate(certificate))
             if problems.allSatisfy(\.isWarning) { certificates.append(certificate) }
             faults += problems.map {
-                PartFault(origin: part.origin, path: certificate.name, message: $0.message, isWarning: true)
+                FragmentError(origin: part.origin, path: certificate.name, message: $0.message, isWarning: true)
             }
         }
         guard !errors.isEmpty else {
@@ -76,16 +76,16 @@ struct PartContent: Sendable {
             guard route.match != Route.Match(), !errors.contains(where: { $0.path.hasPrefix("\(path).match") }) else {
                 continue
             }
-            let answer = Route.FixedAnswer(status: 503, body: ConfigurationPart.closedText)
+            let answer = Route.DirectResponse(status: 503, body: ConfigurationFragment.closedText)
             routes.append((listener, Route(match: route.match, target: .respond(answer))))
         }
     }
 
     private mutating func readListener(
-        _ entry: NamedField,
+        _ entry: NamedConfigurationValue,
         pools: PoolNames,
         listeners: OpenListeners,
-        of part: ConfigurationPart
+        of part: ConfigurationFragment
     ) -> [(listener: String, route: Route, path: String)] {
         guard let access = listeners[entry.name] else {
             let open = listeners.keys.sorted().joined(separator: ", ")
@@ -111,10 +111,10 @@ struct PartContent: Sendable {
     }
 }
 
-extension ConfigurationPart {
+extension ConfigurationFragment {
     /// The errors that would block the fragment's routes, on listeners without access settings.
-    package func errors(onListeners names: [String], checkRegex: (String) -> String?) -> [PartFault] {
-        let listeners = Dictionary(names.map { ($0, AccessKeys()) }) { first, _ in first }
-        return PartContent(self, for: listeners, checkRegex: checkRegex) { _ in [] }.faults.filter { !$0.isWarning }
+    package func errors(onListeners names: [String], checkRegex: (String) -> String?) -> [FragmentError] {
+        let listeners = Dictionary(names.map { ($0, AccessSettings()) }) { first, _ in first }
+        return FragmentContent(self, for: listeners, checkRegex: checkRegex) { _ in [] }.faults.filter { !$0.isWarning }
     }
 }

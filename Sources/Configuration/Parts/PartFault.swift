@@ -1,5 +1,5 @@
 /// An error or warning in a fragment, addressed to the owner of its source object.
-package struct PartFault: Sendable, Hashable, CustomStringConvertible {
+package struct FragmentError: Sendable, Hashable, CustomStringConvertible {
     /// The object, such as `container shop-web-1`.
     package var origin: String
     /// The key path within the fragment, such as `pools.web.timeouts`; empty for the whole fragment.
@@ -20,9 +20,9 @@ package struct PartFault: Sendable, Hashable, CustomStringConvertible {
 }
 
 /// An error with the age of its object, which determines the listing order.
-struct AgedFault: Equatable {
-    var age: PartAge
-    var fault: PartFault
+struct SortableFragmentError: Equatable {
+    var age: FragmentAge
+    var fault: FragmentError
 
-    init(_ fault: PartFault, of part: ConfigurationPart) { (age, self.fault) = (part.age, fault) }
+    init(_ fault: FragmentError, of part: ConfigurationFragment) { (age, self.fault) = (part.age, fault) }
 }

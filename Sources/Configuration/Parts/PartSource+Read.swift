@@ -1,4 +1,4 @@
-extension PartSource {
+extension FragmentSource {
     /// The plural noun for the source's objects, for messages.
     package var objects: String {
         switch self {
@@ -8,9 +8,9 @@ extension PartSource {
     }
 
     /// The sources that add routes to each listener; determined before the listeners are parsed.
-    static func openListeners(in file: Section) -> [String: Set<PartSource>] {
+    static func openListeners(in file: Section) -> [String: Set<FragmentSource>] {
         let all = file.field("listeners")?.names ?? []
-        var open: [String: Set<PartSource>] = [:]
+        var open: [String: Set<FragmentSource>] = [:]
         for source in allCases {
             guard let list = file.field(source.rawValue)?.entry("listener")?.value else { continue }
             let names = if case .list(let elements) = list { elements.map(\.value.scalar) } else { [list.scalar] }
@@ -29,7 +29,7 @@ extension PartSource {
             guard let listener = listeners.first(where: { $0.name == name }) else {
                 let names = listeners.map(\.name)
                 let hint = field.report.hint(for: name, among: names, otherwise: "use a name defined in listeners")
-                field.fail("no listener is named \(Shown.text(name))\(hint)")
+                field.fail("no listener is named \(DiagnosticText.text(name))\(hint)")
                 return nil
             }
             guard listener.streams == nil, listener.sessions == nil else {
@@ -43,7 +43,7 @@ extension PartSource {
 
 extension Configuration {
     /// The listeners that a source may add routes to.
-    package func listeners(of source: PartSource) -> [Listener] {
+    package func listeners(of source: FragmentSource) -> [Listener] {
         let names: [String]? =
             switch source {
             case .docker: docker?.listeners

@@ -6,7 +6,7 @@ import Base
 struct RouteBucket {
     /// One host of a fragment's route.
     struct Entry: Comparable {
-        let part: ReadPart
+        let part: ParsedFragment
         /// The hash of its ``RouteClaim``.
         let claim: Int
         let rank: RouteRank
@@ -74,11 +74,11 @@ struct RouteBucket {
     /// Rebuilds the invalidated groups.
     ///
     /// `make` receives a group's entries and the oldest fragment for each claim hash.
-    mutating func update(_ make: (_ entries: [Entry], _ owners: [Int: ReadPart]) -> RouteGroup) {
+    mutating func update(_ make: (_ entries: [Entry], _ owners: [Int: ParsedFragment]) -> RouteGroup) {
         mergeShortLists()
         let outdated = lists.indices.filter { lists[$0].group == nil }
         var open = Set(outdated.flatMap { lists[$0].entries.map(\.claim) })
-        var owners: [Int: ReadPart] = [:]
+        var owners: [Int: ParsedFragment] = [:]
         // Entries with one claim have one rank, so the oldest comes first.
         for list in lists where !open.isEmpty {
             for entry in list.entries where open.remove(entry.claim) != nil { owners[entry.claim] = entry.part }

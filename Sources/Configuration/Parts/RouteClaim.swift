@@ -22,10 +22,10 @@ struct RouteClaim: Hashable {
             switch self.host {
             case .exact(let name): name
             case .wildcard(let suffix): "*.\(suffix)"
-            case nil: expression.map { "every host like \(Shown.line($0))" } ?? "every host"
+            case nil: expression.map { "every host like \(DiagnosticText.line($0))" } ?? "every host"
             }
         return switch path {
-        case .exact(let path), .prefix(let path), .regex(let path): "\(host) with the path \(Shown.line(path))"
+        case .exact(let path), .prefix(let path), .regex(let path): "\(host) with the path \(DiagnosticText.line(path))"
         case nil: host
         }
     }
@@ -61,7 +61,7 @@ struct RouteRank: Comparable {
     /// The rank on an ``OpenedListener``: exact paths, regexes, then prefixes; ties go by method, headers, then query.
     ///
     /// The routes of the object that opens the listener come last for their hosts.
-    init(_ claim: RouteClaim, opened match: Route.Match, of part: ConfigurationPart) {
+    init(_ claim: RouteClaim, opened match: Route.Match, of part: ConfigurationFragment) {
         self.init(RouteClaim(host: claim.host, path: claim.path))
         switch claim.path {
         case .exact: path = .min

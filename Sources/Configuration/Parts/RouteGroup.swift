@@ -5,8 +5,8 @@
 /// affected groups.
 package final class RouteGroup: Equatable, Sendable {
     /// A host that needs an ACME certificate, with the age of the oldest object that uses it.
-    struct OrderedHost: Comparable {
-        var age: PartAge
+    struct ACMEHost: Comparable {
+        var age: FragmentAge
         var host: String
 
         static func < (one: Self, other: Self) -> Bool { (one.age, one.host) < (other.age, other.host) }
@@ -18,11 +18,11 @@ package final class RouteGroup: Equatable, Sendable {
     package let bucket: Int
     package let routes: [Route]
     /// The errors of rejected routes and hosts.
-    let refusals: [AgedFault]
+    let refusals: [SortableFragmentError]
     /// Empty unless the listener orders certificates for the hosts of its routes.
-    let orderedHosts: [OrderedHost]
+    let orderedHosts: [ACMEHost]
 
-    init(bucket: Int, routes: [Route], refusals: [AgedFault] = [], orderedHosts: [OrderedHost] = []) {
+    init(bucket: Int, routes: [Route], refusals: [SortableFragmentError] = [], orderedHosts: [ACMEHost] = []) {
         (self.bucket, self.routes, self.refusals, self.orderedHosts) = (bucket, routes, refusals, orderedHosts)
     }
 

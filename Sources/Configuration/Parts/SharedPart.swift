@@ -6,7 +6,7 @@ extension Configuration {
         /// The file of tokens that authorize rollouts over TCP; nil, the default, allows only Unix sockets.
         package var tokenFile: String?
 
-        static func read(_ field: Field) -> Self? {
+        static func read(_ field: ConfigurationValue) -> Self? {
             guard case .mapping = field.value else { return field.boolean() == true ? Self() : nil }
             guard let section = Section(field, keys: ["directory", "token_file"]) else { return nil }
             var rollouts = Self()
@@ -24,7 +24,7 @@ extension Configuration {
 /// The configuration shared by all hosts of a cluster, as seen by one host.
 ///
 /// A rollout must not control the host: it cannot name programs, or files and sockets outside one directory.
-package struct SharedPart: Sendable {
+package struct SharedFragment: Sendable {
     /// The prefix of the environment variables that a rollout may read.
     static let variablePrefix = "APUS_SHARED_"
 
@@ -61,9 +61,9 @@ package struct SharedPart: Sendable {
 }
 
 /// Restricts the files and environment variables that a shared configuration can read.
-struct SharedSurroundings: Surroundings {
-    let part: SharedPart
-    let host: any Surroundings
+struct SharedFragmentEnvironment: ConfigurationEnvironment {
+    let part: SharedFragment
+    let host: any ConfigurationEnvironment
 
     func bytes(of path: String) throws(UnreadableFile) -> [UInt8] {
         guard let place = part.place(of: path) else {
@@ -73,21 +73,21 @@ struct SharedSurroundings: Surroundings {
     }
 
     func paths(matching pattern: String) -> [String] {
-        guard pattern.hasPrefix("/") else { return SharedPart.plain(pattern).flatMap { part.matches[$0] } ?? [] }
+        guard pattern.hasPrefix("/") else { return SharedFragment.plain(pattern).flatMap { part.matches[$0] } ?? [] }
         return part.onHost(pattern).map(host.paths) ?? []
     }
 
     func identity(of path: String) -> String { part.place(of: path) ?? path }
 
-    func variable(_ name: String) -> String? { name.hasPrefix(SharedPart.variablePrefix) ? host.variable(name) : nil }
+    func variable(_ name: String) -> String? { name.hasPrefix(SharedFragment.variablePrefix) ? host.variable(name) : nil }
 }
 
-extension Field {
+extension ConfigurationValue {
     /// The shared fragment that contains this value; nil for the host's own files.
-    var sharedPart: SharedPart? { report.shared.flatMap { location.source >= $0.firstSource ? $0.part : nil } }
+    var sharedPart: SharedFragment? { report.shared.flatMap { location.source >= $0.firstSource ? $0.part : nil } }
 
     /// Resolves a path in a shared fragment; reports an error and returns nil if it is not allowed.
-    func hostPath(_ text: String, in part: SharedPart, mayBeBundled: Bool = false) -> String? {
+    func hostPath(_ text: String, in part: SharedFragment, mayBeBundled: Bool = false) -> String? {
         guard let place = mayBeBundled ? part.place(of: text) : part.onHost(text) else {
             fail(
                 "a shared configuration may only name files and sockets below \(part.folder); "

@@ -1,5 +1,5 @@
 /// Collects a configuration's errors and warnings, and the regexes and files that remain to be validated.
-final class FaultReport {
+final class ValidationReport {
     /// The maximum number of "did you mean" hints, since each one compares all names.
     static let hintLimit = 20
 
@@ -10,7 +10,7 @@ final class FaultReport {
     }
 
     /// The instances that share this host.
-    let host: SharedHost
+    let host: HostInfo
     /// Whether the input is a fragment, which may not reference the host's resources.
     var isOfPart: Bool { allowedKeys != nil }
     /// The keys that the container or Kubernetes object may set; nil when a file is read.
@@ -31,13 +31,13 @@ final class FaultReport {
     /// The map names that templates may use.
     var maps: [String] = []
     /// The dynamic sources that add routes to each listener, by listener name.
-    var openListeners: [String: Set<PartSource>] = [:]
+    var openListeners: [String: Set<FragmentSource>] = [:]
     /// The shared fragment, which owns all files from index `firstSource` on.
-    private(set) var shared: (part: SharedPart, firstSource: Int)?
+    private(set) var shared: (part: SharedFragment, firstSource: Int)?
     private var hints = 0
 
     /// Creates an empty report for the main file named `file`.
-    init(file: String, host: SharedHost = SharedHost()) {
+    init(file: String, host: HostInfo = HostInfo()) {
         self.host = host
         allowedKeys = nil
         sources = [Source(name: file, text: "")]
@@ -45,7 +45,7 @@ final class FaultReport {
 
     /// Creates an empty report for a fragment.
     init(ofPart origin: String, allowedKeys: Set<String> = AllowedKeys.tenant) {
-        host = SharedHost()
+        host = HostInfo()
         self.allowedKeys = allowedKeys
         sources = [Source(name: origin, text: "")]
     }
@@ -57,7 +57,7 @@ final class FaultReport {
     }
 
     /// Attributes all files added from now on to a shared fragment.
-    func begin(_ part: SharedPart) { shared = (part, sources.count) }
+    func begin(_ part: SharedFragment) { shared = (part, sources.count) }
 
     /// Stores a file's text, so that lines with errors can be searched for invisible characters.
     func setText(_ text: String, of source: Int) {
@@ -91,22 +91,22 @@ final class FaultReport {
     func hint(for written: String, among names: [String], otherwise: @autoclosure () -> String) -> String {
         guard hints < Self.hintLimit else { return "" }
         let near = nearest(to: written, among: names)
-        return near.map { "; did you mean \(Shown.text($0))?" } ?? "; " + otherwise()
+        return near.map { "; did you mean \(DiagnosticText.text($0))?" } ?? "; " + otherwise()
     }
 
     /// The closest name; nil if none is close, or after ``hintLimit`` hints.
     func nearest(to written: String, among names: [String]) -> String? {
         hints += 1
-        return hints <= Self.hintLimit ? NearestName.of(written, among: names) : nil
+        return hints <= Self.hintLimit ? NameSuggestion.of(written, among: names) : nil
     }
 
     /// Queues a regex for validation.
-    func expect(expression text: String, at field: Field) {
+    func expect(expression text: String, at field: ConfigurationValue) {
         expressions.append((text, field.path, field.location))
     }
 
     /// Queues a file for validation.
-    func expect(file: ConfiguredFile, at field: Field) {
+    func expect(file: ConfiguredFile, at field: ConfigurationValue) {
         if isOfPart, file.path != nil {
             field.refuseInPart()
             return
@@ -125,7 +125,7 @@ final class FaultReport {
         for expression in expressions {
             if let problem = checkRegex(expression.text) {
                 add(
-                    "must be a regular expression (PCRE2): \(Shown.line(problem))",
+                    "must be a regular expression (PCRE2): \(DiagnosticText.line(problem))",
                     path: expression.path,
                     at: expression.location
                 )

@@ -1,8 +1,8 @@
 /// An entry of a mapping whose keys are names, such as `pools`.
-struct NamedField {
+struct NamedConfigurationValue {
     var name: String
     var keyLocation: SourceLocation
-    var field: Field
+    var field: ConfigurationValue
 
     /// Reports an error at the key.
     func failName(_ message: String) {
@@ -10,23 +10,23 @@ struct NamedField {
     }
 }
 
-extension Field {
+extension ConfigurationValue {
     /// The value for a key; nil if this is not a mapping or lacks the key.
-    func entry(_ key: String) -> Field? {
+    func entry(_ key: String) -> ConfigurationValue? {
         guard case .mapping(let entries) = value, let entry = entries.first(where: { $0.key == key }) else {
             return nil
         }
-        return Field(
+        return ConfigurationValue(
             value: entry.tree.value,
             location: entry.tree.location,
-            path: Shown.path(path, key: key),
+            path: DiagnosticText.path(path, key: key),
             report: report,
             schemaPath: schemaPath(of: key)
         )
     }
 
     /// The 1 to `limit` elements of a list; a single value counts as one element, and an empty list is an error.
-    func list(of what: String, limit: Int) -> [Field] {
+    func list(of what: String, limit: Int) -> [ConfigurationValue] {
         switch value {
         case .list(let trees) where !trees.isEmpty:
             return limited(elements(trees), to: limit)
@@ -40,20 +40,20 @@ extension Field {
     }
 
     /// The 1 to `limit` entries of a mapping; reports an error and returns none for any other value.
-    func named(_ what: String, limit: Int) -> [NamedField] {
+    func named(_ what: String, limit: Int) -> [NamedConfigurationValue] {
         guard case .mapping(let entries) = value, !entries.isEmpty else {
             let remedy = value.isEmpty ? "name at least one, indented below the key" : nil
             failExpecting("a mapping of \(what)", remedy: remedy)
             return []
         }
         let fields = entries.map { entry in
-            NamedField(
+            NamedConfigurationValue(
                 name: entry.key,
                 keyLocation: entry.keyLocation,
-                field: Field(
+                field: ConfigurationValue(
                     value: entry.tree.value,
                     location: entry.tree.location,
-                    path: Shown.path(path, key: entry.key),
+                    path: DiagnosticText.path(path, key: entry.key),
                     report: report,
                     schemaPath: schemaPath
                 )
@@ -65,9 +65,9 @@ extension Field {
     /// The schema path of a key in this mapping.
     func schemaPath(of key: String) -> String { schemaPath.isEmpty ? key : "\(schemaPath).\(key)" }
 
-    private func elements(_ trees: [Tree]) -> [Field] {
+    private func elements(_ trees: [ConfigurationTree]) -> [ConfigurationValue] {
         trees.enumerated().map { index, tree in
-            Field(
+            ConfigurationValue(
                 value: tree.value,
                 location: tree.location,
                 path: "\(path)[\(index)]",

@@ -12,7 +12,7 @@ struct WebURL {
     var target: Substring
 }
 
-extension Field {
+extension ConfigurationValue {
     /// Parses an http or https URL without a fragment or credentials.
     ///
     /// Errors omit the credentials and query, which may be secret.
@@ -34,10 +34,10 @@ extension Field {
         guard let scheme else {
             return fail((try? Endpoint(text, for: .connecting)).map { _ in "write http://\(text)" })
         }
-        guard Names.isVisibleASCII(text), !text.contains("#") else { return fail("percent-encode other characters") }
+        guard NameSyntax.isVisibleASCII(text), !text.contains("#") else { return fail("percent-encode other characters") }
         let hasPort = authority.last != "]" && authority.contains(":")
         let standard = scheme == "http://" ? 80 : 443
-        do throws(AddressProblem) {
+        do throws(AddressParseError) {
             let address = try Endpoint(hasPort ? String(authority) : "\(authority):\(standard)", for: .connecting)
             switch address {
             case .ip(_, let port), .host(_, let port):

@@ -2,11 +2,11 @@
 ///
 /// A parser reports an invalid value and returns nil; the section continues with a default, so that one pass finds
 /// every error.
-struct Field {
-    var value: Tree.Value
+struct ConfigurationValue {
+    var value: ConfigurationTree.Value
     var location: SourceLocation
     var path: String
-    var report: FaultReport
+    var report: ValidationReport
     /// The path without user-defined names and list indices, such as `pools.tls.ca`.
     var schemaPath: String = ""
 
@@ -58,8 +58,8 @@ struct Field {
     /// A name that satisfies ``Names/isName(_:)``.
     func name() -> String? {
         guard let name = text(expecting: "a name") else { return nil }
-        guard Names.isName(name) else {
-            failExpecting(Names.nameRule)
+        guard NameSyntax.isName(name) else {
+            failExpecting(NameSyntax.nameRule)
             return nil
         }
         return name
@@ -71,7 +71,7 @@ struct Field {
     func absolutePath(of what: String, or other: String? = nil, mayBeBundled: Bool = false) -> String? {
         let expected = (other.map { "\($0), or " } ?? "") + "the absolute path of \(what)"
         guard let path = text(expecting: expected) else { return nil }
-        guard path.hasPrefix("/") || sharedPart != nil, !path.hasSuffix("/"), Names.isPrintable(path) else {
+        guard path.hasPrefix("/") || sharedPart != nil, !path.hasSuffix("/"), NameSyntax.isPrintable(path) else {
             failExpecting(expected)
             return nil
         }
@@ -121,14 +121,14 @@ struct Field {
     /// One of the given keywords, ignoring case.
     func choice(of names: [String]) -> String? {
         guard let text = value.scalar else {
-            failExpecting(Shown.choice(names))
+            failExpecting(DiagnosticText.choice(names))
             return nil
         }
         let lower = text.lowercased()
         if let name = names.first(where: { $0.lowercased() == lower }) { return name }
         if let truth = value.truth, names.contains("\(truth)") { return "\(truth)" }
         let near = value.isEmpty ? nil : report.nearest(to: text, among: names)
-        failExpecting(Shown.choice(names), remedy: near.map { "did you mean \(Shown.text($0))?" })
+        failExpecting(DiagnosticText.choice(names), remedy: near.map { "did you mean \(DiagnosticText.text($0))?" })
         return nil
     }
 }

@@ -1,5 +1,5 @@
 /// Maps other proxies' configuration keys to Apus keys, for hints.
-enum ForeignKeys {
+enum KeySynonyms {
     /// The candidates for each foreign key; the first one valid in the section is used.
     private static let names: [String: [String]] = [
         "auth_basic": ["basic_auth"], "auth_request": ["forward_auth"],

@@ -2,7 +2,7 @@
 ///
 /// Each section belongs to one file, except that `listeners` and `pools` may span several. Included files follow the
 /// including file.
-struct Inclusion {
+struct IncludeResolver {
     /// The maximum number of files in a configuration.
     static let fileLimit = 1_000
     /// Sections whose entries may span several files.
@@ -10,34 +10,34 @@ struct Inclusion {
     /// Sections that may also be split between the host's files and the shared fragment.
     private static let splitSections: Set<String> = ["maps", "certificates"]
 
-    private let report: FaultReport
-    private var surroundings: any Surroundings
+    private let report: ValidationReport
+    private var surroundings: any ConfigurationEnvironment
     /// Where each file was included, keyed by file identity.
     private var places: [String: SourceLocation] = [:]
     /// Files that remain to be read, the next one last.
-    private var waiting: [Named] = []
+    private var waiting: [PendingFile] = []
     private var size = 0
     /// Whether every file could be read; otherwise, validation would report spurious missing entries.
     private var isWhole = true
-    private var sections: [Tree.Entry] = []
+    private var sections: [ConfigurationTree.Entry] = []
     /// The index of each section in `sections`; `owners` has the location of each mergeable entry.
     private var indices: [String: Int] = [:]
     private var owners: [String: SourceLocation] = [:]
 
     /// A file that is to be read, and the value that names it.
-    private struct Named {
+    private struct PendingFile {
         var path: String
-        var field: Field
+        var field: ConfigurationValue
     }
 
     /// `report` receives the errors and must already have the main file.
-    init(report: FaultReport, surroundings: any Surroundings) {
+    init(report: ValidationReport, surroundings: any ConfigurationEnvironment) {
         self.report = report
         self.surroundings = surroundings
     }
 
     /// Returns the merged tree; reports an error and returns nil if a file cannot be read.
-    mutating func tree(of bytes: [UInt8], named path: String, sharing shared: SharedPart? = nil) -> Tree? {
+    mutating func tree(of bytes: [UInt8], named path: String, sharing shared: SharedFragment? = nil) -> ConfigurationTree? {
         places[surroundings.identity(of: path)] = SourceLocation(line: 1, column: 1)
         guard var root = part(bytes, source: 0, path: path) else { return nil }
         // The caller reports a root that is not a mapping.
@@ -46,12 +46,12 @@ struct Inclusion {
         while let next = waiting.popLast() { read(next) }
         if let shared {
             report.begin(shared)
-            surroundings = SharedSurroundings(part: shared, host: surroundings)
+            surroundings = SharedFragmentEnvironment(part: shared, host: surroundings)
             let place = indices["rollout"].map { sections[$0].keyLocation } ?? root.location
             waiting = [
-                Named(
+                PendingFile(
                     path: shared.name,
-                    field: Field(value: .invalid, location: place, path: "rollout", report: report)
+                    field: ConfigurationValue(value: .invalid, location: place, path: "rollout", report: report)
                 )
             ]
             while let next = waiting.popLast() { read(next) }
@@ -60,7 +60,7 @@ struct Inclusion {
         return isWhole ? root : nil
     }
 
-    private mutating func part(_ bytes: [UInt8], source: Int, path: String) -> Tree? {
+    private mutating func part(_ bytes: [UInt8], source: Int, path: String) -> ConfigurationTree? {
         func fail(_ message: String, at place: SourceLocation) {
             var place = place
             place.source = source
@@ -78,7 +78,7 @@ struct Inclusion {
             let text = try SourceText.decoded(bytes)
             if let problem = SourceText.forbiddenCharacter(in: text) { throw problem }
             report.setText(text, of: source)
-            let insertions = Insertions(surroundings: surroundings, directory: Self.directory(of: path))
+            let insertions = VariableExpander(surroundings: surroundings, directory: Self.directory(of: path))
             return YAMLReader.tree(of: text, report: report, source: source, insertions: insertions)
         } catch {
             fail(error.message, at: error.location)
@@ -87,8 +87,8 @@ struct Inclusion {
     }
 
     /// Reads an included file and adds its sections.
-    private mutating func read(_ file: Named) {
-        let shown = Shown.line(file.path)
+    private mutating func read(_ file: PendingFile) {
+        let shown = DiagnosticText.line(file.path)
         let identity = surroundings.identity(of: file.path)
         if let other = places[identity] {
             isWhole = false
@@ -127,7 +127,7 @@ struct Inclusion {
     }
 
     /// Adds a file's sections and queues its includes.
-    private mutating func take(_ entries: [Tree.Entry], of path: String) {
+    private mutating func take(_ entries: [ConfigurationTree.Entry], of path: String) {
         // Keys with the `x-` prefix only hold YAML anchors.
         for entry in entries where !entry.key.hasPrefix("x-") && isAllowed(entry) {
             if entry.key == "include" {
@@ -147,12 +147,12 @@ struct Inclusion {
     }
 
     /// Returns false and reports an error for a host-only section in a shared fragment.
-    private func isAllowed(_ entry: Tree.Entry) -> Bool {
+    private func isAllowed(_ entry: ConfigurationTree.Entry) -> Bool {
         guard report.shared != nil else { return true }
-        let field = Field(
+        let field = ConfigurationValue(
             value: entry.tree.value,
             location: entry.keyLocation,
-            path: Shown.line(entry.key),
+            path: DiagnosticText.line(entry.key),
             report: report,
             schemaPath: entry.key
         )
@@ -161,13 +161,13 @@ struct Inclusion {
     }
 
     /// Merges a section that an earlier file also defines.
-    private mutating func join(_ entry: Tree.Entry, with index: Int) {
+    private mutating func join(_ entry: ConfigurationTree.Entry, with index: Int) {
         let isSplit = report.shared != nil && Self.splitSections.contains(entry.key)
         guard Self.sharedSections.contains(entry.key) || isSplit, case .mapping(let more) = entry.tree.value,
             case .mapping(let present) = sections[index].tree.value
         else {
             let place = report.text(of: sections[index].keyLocation)
-            report.add("is also at \(place); keep one", path: Shown.line(entry.key), at: entry.keyLocation)
+            report.add("is also at \(place); keep one", path: DiagnosticText.line(entry.key), at: entry.keyLocation)
             return
         }
         var joined = present
@@ -175,7 +175,7 @@ struct Inclusion {
             let path = "\(entry.key).\(one.key)"
             if let owner = owners[path] {
                 let message = "is also at \(report.text(of: owner)); give it another name, or keep one"
-                report.add(message, path: Shown.path(entry.key, key: one.key), at: one.keyLocation)
+                report.add(message, path: DiagnosticText.path(entry.key, key: one.key), at: one.keyLocation)
             } else {
                 owners[path] = one.keyLocation
                 joined.append(one)
@@ -185,15 +185,15 @@ struct Inclusion {
     }
 
     /// The files that an `include` names, in their order.
-    private func files(of entry: Tree.Entry, in directory: String) -> [Named] {
-        let value = Field(value: entry.tree.value, location: entry.tree.location, path: entry.key, report: report)
-        return value.list(of: "files such as conf.d/*.yaml", limit: Self.fileLimit).flatMap { field -> [Named] in
+    private func files(of entry: ConfigurationTree.Entry, in directory: String) -> [PendingFile] {
+        let value = ConfigurationValue(value: entry.tree.value, location: entry.tree.location, path: entry.key, report: report)
+        return value.list(of: "files such as conf.d/*.yaml", limit: Self.fileLimit).flatMap { field -> [PendingFile] in
             guard let written = field.text(expecting: "a file, or a pattern such as conf.d/*.yaml") else { return [] }
             let path = written.hasPrefix("/") ? written : directory + written
-            guard written.contains(where: { "*?[".contains($0) }) else { return [Named(path: path, field: field)] }
+            guard written.contains(where: { "*?[".contains($0) }) else { return [PendingFile(path: path, field: field)] }
             let found = surroundings.paths(matching: path)
-            if found.isEmpty { field.warn("no file matches \(Shown.line(path))") }
-            return found.sorted { $0.utf8.lexicographicallyPrecedes($1.utf8) }.map { Named(path: $0, field: field) }
+            if found.isEmpty { field.warn("no file matches \(DiagnosticText.line(path))") }
+            return found.sorted { $0.utf8.lexicographicallyPrecedes($1.utf8) }.map { PendingFile(path: $0, field: field) }
         }
     }
 

@@ -1,21 +1,21 @@
 /// Expands `${env:NAME}`, `${env:NAME|default}` and `${file:PATH}` in configuration values.
 ///
 /// Any other `${}` is left unchanged, since it may be a request variable.
-struct Insertions {
+struct VariableExpander {
     /// The maximum size in bytes of a `${file:PATH}` file.
     static let fileLimit = 65_536
 
-    let surroundings: any Surroundings
+    let surroundings: any ConfigurationEnvironment
     /// The base directory for relative paths: empty, or with a trailing `/`.
     let directory: String
 
-    private struct Problem: Error {
+    private struct ExpansionError: Error {
         var message: String
     }
 
     /// Returns the expanded value; reports an error and returns `.invalid` if a variable or file is unavailable.
-    func value(of text: String, isPlain: Bool, path: String, at place: SourceLocation, report: FaultReport)
-        -> Tree.Value
+    func value(of text: String, isPlain: Bool, path: String, at place: SourceLocation, report: ValidationReport)
+        -> ConfigurationTree.Value
     {
         guard text.utf8.contains(UInt8(ascii: "$")), text.contains("${env:") || text.contains("${file:") else {
             return isPlain ? .plain(text) : .quoted(text)
@@ -29,7 +29,7 @@ struct Insertions {
         }
     }
 
-    private func inserted(into text: String) throws(Problem) -> (text: String, isSecret: Bool) {
+    private func inserted(into text: String) throws(ExpansionError) -> (text: String, isSecret: Bool) {
         var rest = text[...]
         var whole = ""
         var isSecret = false
@@ -50,23 +50,23 @@ struct Insertions {
     }
 
     /// The value of `NAME` or `NAME|default`; nil if NAME is not a valid variable name.
-    private func variable(_ written: Substring) throws(Problem) -> String? {
+    private func variable(_ written: Substring) throws(ExpansionError) -> String? {
         let name = String(written.prefix { $0 != "|" })
         guard let first = name.unicodeScalars.first, !("0"..."9").contains(first),
-            name.unicodeScalars.allSatisfy({ Names.isAlphanumeric($0) || $0 == "_" })
+            name.unicodeScalars.allSatisfy({ NameSyntax.isAlphanumeric($0) || $0 == "_" })
         else { return nil }
         guard let value = surroundings.variable(name) else {
             guard written.utf8.count > name.utf8.count else {
-                let isHidden = surroundings is SharedSurroundings && !name.hasPrefix(SharedPart.variablePrefix)
+                let isHidden = surroundings is SharedFragmentEnvironment && !name.hasPrefix(SharedFragment.variablePrefix)
                 if isHidden {
-                    throw Problem(
+                    throw ExpansionError(
                         message:
                             "a shared configuration may only read variables that begin with "
-                            + "\(SharedPart.variablePrefix); rename it"
+                            + "\(SharedFragment.variablePrefix); rename it"
                     )
                 }
-                let remedy = "set it, or write ${env:\(Shown.line(name))|VALUE} to give a default"
-                throw Problem(message: "environment variable \(Shown.line(name)) is not set; \(remedy)")
+                let remedy = "set it, or write ${env:\(DiagnosticText.line(name))|VALUE} to give a default"
+                throw ExpansionError(message: "environment variable \(DiagnosticText.line(name)) is not set; \(remedy)")
             }
             return String(written.dropFirst(name.count + 1))
         }
@@ -75,35 +75,35 @@ struct Insertions {
     }
 
     /// A file's text without its final line break, which editors add.
-    private func contents(of path: String) throws(Problem) -> String {
+    private func contents(of path: String) throws(ExpansionError) -> String {
         let path = path.hasPrefix("/") ? path : directory + path
-        let shown = Shown.line(path)
+        let shown = DiagnosticText.line(path)
         let bytes: [UInt8]
         do throws(UnreadableFile) {
             bytes = try surroundings.bytes(of: path)
         } catch {
             switch error {
-            case .directory: throw Problem(message: "\(shown) is a directory; name a file in it")
-            case .failure(let reason): throw Problem(message: "\(shown) cannot be read: \(reason)")
+            case .directory: throw ExpansionError(message: "\(shown) is a directory; name a file in it")
+            case .failure(let reason): throw ExpansionError(message: "\(shown) cannot be read: \(reason)")
             }
         }
         guard bytes.count <= Self.fileLimit else {
-            throw Problem(message: "\(shown) must be at most \(Quantity.format(bytes: Self.fileLimit)) long")
+            throw ExpansionError(message: "\(shown) must be at most \(Quantity.format(bytes: Self.fileLimit)) long")
         }
         guard var text = try? SourceText.decoded(bytes) else {
-            throw Problem(message: "\(shown) is not UTF-8 text; save it as UTF-8")
+            throw ExpansionError(message: "\(shown) is not UTF-8 text; save it as UTF-8")
         }
         // CRLF is a single `Character`.
         if text.last?.isNewline == true { text.removeLast() }
-        guard !text.isEmpty else { throw Problem(message: "\(shown) is empty; write the text into it") }
+        guard !text.isEmpty else { throw ExpansionError(message: "\(shown) is empty; write the text into it") }
         try check(text, from: shown)
         return text
     }
 
     /// Rejects substituted text that looks like a request variable (`${name}`), since substitutions are literal.
-    private func check(_ text: String, from name: String) throws(Problem) {
+    private func check(_ text: String, from name: String) throws(ExpansionError) {
         guard Template(text).hasValues else { return }
-        throw Problem(
+        throw ExpansionError(
             message: "the text of \(name) contains ${}, which would be expanded as a request variable; remove it"
         )
     }

@@ -1,5 +1,5 @@
 /// Suggests a correction for a misspelled name.
-enum NearestName {
+enum NameSuggestion {
     /// A prefix at least this long matches the whole name (`warn`, `leastconn`).
     private static let prefixLength = 3
     /// Names with a greater edit distance are other words, not typing errors.

@@ -1,6 +1,6 @@
 /// A mapping with known keys.
 struct Section {
-    let field: Field
+    let field: ConfigurationValue
     /// The legacy name under which a key is written, by its current name.
     private var aliases: [String: String] = [:]
 
@@ -10,7 +10,7 @@ struct Section {
     ///   - field: The value; if it is not a mapping, an error is reported and the result is nil.
     ///   - keys: The allowed keys.
     ///   - later: Keys of features that this version does not support.
-    init?(_ field: Field, keys: [String], later: [String] = []) {
+    init?(_ field: ConfigurationValue, keys: [String], later: [String] = []) {
         guard case .mapping(let entries) = field.value else {
             field.failExpecting(
                 "a mapping with the key\(keys.count == 1 ? "" : "s") \(keys.joined(separator: ", "))",
@@ -35,7 +35,7 @@ struct Section {
                 } else {
                     "unknown key" + Self.hint(for: entry.key, among: keys, report: field.report)
                 }
-            let path = Shown.path(field.path, key: entry.key)
+            let path = DiagnosticText.path(field.path, key: entry.key)
             field.report.add(message, path: path, at: entry.keyLocation)
         }
         // Below a forbidden key, the error for that key is enough.
@@ -44,8 +44,8 @@ struct Section {
         }
     }
 
-    private static func hint(for key: String, among keys: [String], report: FaultReport) -> String {
-        if let name = ForeignKeys.name(for: key, among: keys) { return "; did you mean \(Shown.text(name))?" }
+    private static func hint(for key: String, among keys: [String], report: ValidationReport) -> String {
+        if let name = KeySynonyms.name(for: key, among: keys) { return "; did you mean \(DiagnosticText.text(name))?" }
         if let remedy = Self.spaceRemedy(key, among: keys) { return "; \(remedy)" }
         return report.hint(for: key, among: keys, otherwise: "known keys are \(keys.joined(separator: ", "))")
     }
@@ -53,34 +53,34 @@ struct Section {
     /// The remedy for text such as `pool:web`, which YAML parses as one scalar.
     private static func spaceRemedy(_ text: String, among keys: [String]) -> String? {
         guard let colon = text.firstIndex(of: ":"), keys.contains(String(text[..<colon])) else { return nil }
-        return "put a space after the colon of \(Shown.text("\(text[...colon])"))"
+        return "put a space after the colon of \(DiagnosticText.text("\(text[...colon])"))"
     }
 
     /// The value of a key; nil when the section has no such key.
-    func field(_ key: String) -> Field? {
+    func field(_ key: String) -> ConfigurationValue? {
         var value = field.entry(aliases[key] ?? key)
         value?.schemaPath = field.schemaPath(of: key)
         return value
     }
 
     /// The value of a required key; `purpose` explains the key in the error message.
-    func required(_ key: String, _ purpose: String) -> Field? {
+    func required(_ key: String, _ purpose: String) -> ConfigurationValue? {
         if let found = field(key) { return found }
         field.report.add(
             "required key is missing; \(purpose)",
-            path: Shown.path(field.path, key: key),
+            path: DiagnosticText.path(field.path, key: key),
             at: field.location
         )
         return nil
     }
 
     /// Parses a key, or returns the default if it is missing or invalid.
-    func read<Value>(_ key: String, default standard: Value, _ read: (Field) -> Value?) -> Value {
+    func read<Value>(_ key: String, default standard: Value, _ read: (ConfigurationValue) -> Value?) -> Value {
         field(key).flatMap(read) ?? standard
     }
 
     /// Reads a key that may be missing.
-    func readOptional<Value>(_ key: String, _ read: (Field) -> Value?) -> Value? {
+    func readOptional<Value>(_ key: String, _ read: (ConfigurationValue) -> Value?) -> Value? {
         field(key).flatMap(read)
     }
 }

@@ -1,5 +1,5 @@
 /// Formats configuration text for error messages, on one line and truncated.
-enum Shown {
+enum DiagnosticText {
     /// The maximum number of characters shown.
     private static let limit = 64
 
@@ -47,13 +47,13 @@ enum Shown {
     }
 }
 
-extension Tree.Value {
+extension ConfigurationTree.Value {
     /// The value as shown after "got" in an error.
     var shown: String {
         switch self {
         case .plain(let text):
-            isEmpty ? "nothing" : text.allSatisfy(\.isPlainlyShown) ? Shown.line(text) : Shown.text(text)
-        case .quoted(let text): Shown.text(text)
+            isEmpty ? "nothing" : text.allSatisfy(\.isPlainlyShown) ? DiagnosticText.line(text) : DiagnosticText.text(text)
+        case .quoted(let text): DiagnosticText.text(text)
         case .secret: "a secret text"
         case .list(let elements): elements.isEmpty ? "an empty list" : "a list"
         case .mapping(let entries): entries.isEmpty ? "an empty mapping" : "a mapping"

@@ -1,6 +1,6 @@
 import Base
 
-extension Field {
+extension ConfigurationValue {
     /// The maximum number of ranges in a list.
     private static let rangeLimit = 1_024
     private static let expectedRange = "a network such as 10.0.0.0/8 or 2001:db8::/32, an address, or unix"
@@ -15,7 +15,7 @@ extension Field {
         if text == "unix" { return .unix }
         let parts = text.split(separator: "/", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
         guard let literal = ScopedAddress(parts[0]), literal.zone.isEmpty else {
-            failExpecting(Self.expectedRange, remedy: Shown.list(in: text).map { "write a list: \($0)" })
+            failExpecting(Self.expectedRange, remedy: DiagnosticText.list(in: text).map { "write a list: \($0)" })
             return nil
         }
         let bits = literal.bytes.count * 8

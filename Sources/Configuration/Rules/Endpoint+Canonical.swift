@@ -22,10 +22,10 @@ extension Endpoint {
     /// - Parameter text: `HOST:PORT` or `unix:PATH`.
     /// - Returns: The address in its ``canonical`` form.
     /// - Throws: An error that says how to correct the address.
-    package static func ofBackend(_ text: String) throws(AddressProblem) -> Endpoint {
+    package static func ofBackend(_ text: String) throws(AddressParseError) -> Endpoint {
         let endpoint = try Endpoint(text, for: .connecting).canonical
         guard endpoint.text.utf8.count <= sharedTextMax else {
-            throw AddressProblem(remedy: "an address has at most \(sharedTextMax) bytes")
+            throw AddressParseError(remedy: "an address has at most \(sharedTextMax) bytes")
         }
         return endpoint
     }

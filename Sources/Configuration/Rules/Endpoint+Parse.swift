@@ -1,7 +1,7 @@
 import Base
 
 /// An invalid address; the remedy becomes the second half of the error message.
-package struct AddressProblem: Error, Equatable {
+package struct AddressParseError: Error, Equatable {
     package var remedy: String
 }
 
@@ -9,20 +9,20 @@ extension Endpoint {
     /// The maximum Unix socket path length on Linux (`sun_path` without its NUL).
     private static let unixPathLimit = 107
 
-    init(_ text: String, for use: Use) throws(AddressProblem) {
+    init(_ text: String, for use: Purpose) throws(AddressParseError) {
         if let usual = Self.usual(text, for: use) {
             self = usual
         } else if text.hasPrefix("unix:") || text.hasPrefix("/"), !use.allowsUnix {
             let talkers = use == .asking ? "name servers" : "members"
-            throw AddressProblem(remedy: "\(talkers) talk over the network; write an IP address and a port")
+            throw AddressParseError(remedy: "\(talkers) talk over the network; write an IP address and a port")
         } else if text.hasPrefix("unix:") {
             self = .unix(try Self.unixPath(String(text.dropFirst(5))))
         } else if text.contains("://") {
-            throw AddressProblem(remedy: "leave the scheme and the path out")
+            throw AddressParseError(remedy: "leave the scheme and the path out")
         } else if text.hasPrefix("/") {
-            throw AddressProblem(remedy: "write unix:PATH for a Unix socket")
-        } else if let list = Shown.list(in: text) {
-            throw AddressProblem(remedy: use.allowsNames ? "write a list: \(list)" : "only one address is allowed")
+            throw AddressParseError(remedy: "write unix:PATH for a Unix socket")
+        } else if let list = DiagnosticText.list(in: text) {
+            throw AddressParseError(remedy: use.allowsNames ? "write a list: \(list)" : "only one address is allowed")
         } else if text.hasPrefix("[") {
             self = try Self.bracketed(text, for: use)
         } else {
@@ -47,53 +47,53 @@ extension Endpoint {
     }
 
     /// The fast path for an IPv4 address and port, since lists may have thousands; nil for anything else.
-    private static func usual(_ text: String, for use: Use) -> Endpoint? {
+    private static func usual(_ text: String, for use: Purpose) -> Endpoint? {
         guard let colon = text.utf8.firstIndex(of: UInt8(ascii: ":")), ScopedAddress(v4: text[..<colon]) != nil,
             let port = try? port(text[colon...].dropFirst(), for: use)
         else { return nil }
         return .ip(String(text[..<colon]), port: port)
     }
 
-    private static func unixPath(_ path: String) throws(AddressProblem) -> String {
+    private static func unixPath(_ path: String) throws(AddressParseError) -> String {
         guard path.hasPrefix("/"), path.utf8.count > 1 else {
-            throw AddressProblem(remedy: "the path of a Unix socket must be absolute, such as unix:/run/apus/app.sock")
+            throw AddressParseError(remedy: "the path of a Unix socket must be absolute, such as unix:/run/apus/app.sock")
         }
         guard path.utf8.count <= unixPathLimit else {
-            throw AddressProblem(remedy: "the path of a Unix socket has at most \(unixPathLimit) bytes")
+            throw AddressParseError(remedy: "the path of a Unix socket has at most \(unixPathLimit) bytes")
         }
-        guard Names.isPrintable(path) else {
-            throw AddressProblem(remedy: "remove the control characters")
+        guard NameSyntax.isPrintable(path) else {
+            throw AddressParseError(remedy: "remove the control characters")
         }
         return path
     }
 
-    private static func bracketed(_ text: String, for use: Use) throws(AddressProblem) -> Endpoint {
+    private static func bracketed(_ text: String, for use: Purpose) throws(AddressParseError) -> Endpoint {
         guard let close = text.firstIndex(of: "]") else {
-            throw AddressProblem(remedy: "the closing ] is missing")
+            throw AddressParseError(remedy: "the closing ] is missing")
         }
         let address = text[text.index(after: text.startIndex)..<close]
         guard ScopedAddress(v6: address) != nil else {
-            throw AddressProblem(remedy: "the text in brackets is not an IPv6 address")
+            throw AddressParseError(remedy: "the text in brackets is not an IPv6 address")
         }
         let rest = text[text.index(after: close)...]
         guard rest.hasPrefix(":") else {
-            throw AddressProblem(remedy: "add a port, such as \(text.prefix(through: close)):\(use.samplePort)")
+            throw AddressParseError(remedy: "add a port, such as \(text.prefix(through: close)):\(use.samplePort)")
         }
         return .ip(String(address), port: try port(rest.dropFirst(), for: use))
     }
 
-    private static func unbracketed(_ text: String, for use: Use) throws(AddressProblem) -> Endpoint {
+    private static func unbracketed(_ text: String, for use: Purpose) throws(AddressParseError) -> Endpoint {
         let parts = text.split(separator: ":", omittingEmptySubsequences: false)
         guard parts.count <= 2 else {
-            throw AddressProblem(remedy: "put an IPv6 address in brackets, such as \"[::1]:\(use.samplePort)\"")
+            throw AddressParseError(remedy: "put an IPv6 address in brackets, such as \"[::1]:\(use.samplePort)\"")
         }
         guard parts.count == 2 else {
-            throw AddressProblem(remedy: "a host and a port are needed, such as \(use.sample)")
+            throw AddressParseError(remedy: "a host and a port are needed, such as \(use.sample)")
         }
         let host = String(parts[0])
         let port = try port(parts[1], for: use)
         if host.isEmpty || host == "*" {
-            throw AddressProblem(
+            throw AddressParseError(
                 remedy: use.isBound
                     ? "write 0.0.0.0:\(port) for all IPv4 addresses or \"[::]:\(port)\" for all addresses"
                     : "the host is missing"
@@ -101,30 +101,30 @@ extension Endpoint {
         }
         let name = host.hasSuffix(".") ? String(host.dropLast()) : host
         guard let last = name.split(separator: ".").last, !last.allSatisfy(\.isNumber) else {
-            throw AddressProblem(remedy: "an IPv4 address is four numbers 0 to 255 without leading zeros")
+            throw AddressParseError(remedy: "an IPv4 address is four numbers 0 to 255 without leading zeros")
         }
         guard use.allowsNames else {
-            throw AddressProblem(remedy: "names are not looked up here; write an IP address")
+            throw AddressParseError(remedy: "names are not looked up here; write an IP address")
         }
-        guard Names.isDomain(name) else {
-            throw AddressProblem(remedy: "\(Shown.text(host)) is not a valid host name")
+        guard NameSyntax.isDomain(name) else {
+            throw AddressParseError(remedy: "\(DiagnosticText.text(host)) is not a valid host name")
         }
         return .host(host, port: port)
     }
 
-    private static func port(_ text: Substring, for use: Use) throws(AddressProblem) -> Int {
+    private static func port(_ text: Substring, for use: Purpose) throws(AddressParseError) -> Int {
         let range = use.isBound ? 0...65_535 : 1...65_535
         guard text.utf8.count <= 5, let port = Quantity.integer(String(text)), range.contains(port) else {
-            throw AddressProblem(remedy: "the port must be \(range.lowerBound) to \(range.upperBound)")
+            throw AddressParseError(remedy: "the port must be \(range.lowerBound) to \(range.upperBound)")
         }
         return port
     }
 }
 
-extension Field {
-    func endpoint(for use: Endpoint.Use) -> Endpoint? {
+extension ConfigurationValue {
+    func endpoint(for use: Endpoint.Purpose) -> Endpoint? {
         guard let text = text(expecting: use.form) else { return nil }
-        do throws(AddressProblem) {
+        do throws(AddressParseError) {
             let endpoint = try Endpoint(text, for: use)
             if case .unix = endpoint { refuseInPart() }
             if case .unix(let path) = endpoint, let sharedPart {

@@ -1,5 +1,5 @@
 extension Endpoint {
-    enum Use {
+    enum Purpose {
         /// A listening address: an IP address with a port, or a Unix socket.
         case listening
         /// An address to connect to, which may have a host name; the port cannot be 0.
@@ -15,7 +15,7 @@ extension Endpoint {
     }
 }
 
-extension Endpoint.Use {
+extension Endpoint.Purpose {
     /// Whether port 0 means "any", and an unspecified address means "all".
     var isBound: Bool { self == .listening || self == .gossip }
 

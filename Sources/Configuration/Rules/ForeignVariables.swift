@@ -1,5 +1,5 @@
 /// Detects nginx and HAProxy variables, which Apus treats as literal text, and suggests equivalents.
-enum ForeignVariables {
+enum VariableSynonyms {
     /// Maps nginx variables to Apus variables.
     private static let nginx = [
         "remote_addr": "client_ip", "binary_remote_addr": "client_ip", "realip_remote_addr": "client_ip",

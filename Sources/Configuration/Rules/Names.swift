@@ -1,5 +1,5 @@
 /// Syntax rules for names in the configuration.
-package enum Names {
+package enum NameSyntax {
     /// Name of a node, a listener or a pool: short, and without `/`, so that `POOL/BACKEND` is unambiguous.
     static func isName(_ text: String) -> Bool {
         guard let first = text.unicodeScalars.first, isAlphanumeric(first), text.utf8.count <= 64 else { return false }

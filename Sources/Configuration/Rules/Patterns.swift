@@ -1,9 +1,9 @@
 /// Converts other proxies' globs and search regexes to Apus's full-match patterns.
-package enum Patterns {
+package enum PatternConversion {
     /// Suggests a replacement for a path with `*`, which Apus takes literally; nil if it has none.
     static func remedy(forPath path: String) -> String? {
         guard path.contains("*") else { return nil }
-        if path.contains(".*") || path.contains("(") { return "path_regex: \(Shown.text(path))" }
+        if path.contains(".*") || path.contains("(") { return "path_regex: \(DiagnosticText.text(path))" }
         let parts = path.split(separator: "/", omittingEmptySubsequences: false)
         if let last = parts.last, !last.isEmpty, last.allSatisfy({ $0 == "*" }),
             !parts.dropLast().joined().contains("*")
@@ -11,7 +11,7 @@ package enum Patterns {
             let prefix = parts.dropLast().joined(separator: "/")
             return "path_prefix: \(prefix.isEmpty ? "/" : prefix)"
         }
-        return "path_regex: \(Shown.text(expression(for: path, anything: "[^/]*")))"
+        return "path_regex: \(DiagnosticText.text(expression(for: path, anything: "[^/]*")))"
     }
 
     /// The regex for a value whose `*` looks like a wildcard; otherwise nil.

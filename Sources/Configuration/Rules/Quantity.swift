@@ -64,14 +64,14 @@ enum Quantity {
     }
 
     /// The remedy for an invalid duration.
-    static func durationRemedy(_ value: Tree.Value) -> String? {
+    static func durationRemedy(_ value: ConfigurationTree.Value) -> String? {
         guard let text = value.scalar else { return nil }
         if integer(text) != nil { return "add a unit, such as \(text)s" }
         return text.contains(".") ? "use a whole number and a smaller unit" : nil
     }
 
     /// The remedy for an invalid size.
-    static func sizeRemedy(_ value: Tree.Value) -> String? {
+    static func sizeRemedy(_ value: ConfigurationTree.Value) -> String? {
         guard let text = value.scalar else { return nil }
         if integer(text) != nil { return "add a unit, such as \(text)B" }
         let (number, name, _) = part(of: text[...])

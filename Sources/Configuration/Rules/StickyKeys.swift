@@ -7,7 +7,7 @@ extension Configuration {
             guard let sticky = pool.sticky, sticky.keyFile == nil else { continue }
             list.report.add(
                 "a cluster without a key needs a key_file here, the same on every node, made by apus keygen",
-                path: Shown.path(Shown.path(list.path, key: entry.key), key: "sticky"),
+                path: DiagnosticText.path(DiagnosticText.path(list.path, key: entry.key), key: "sticky"),
                 at: entry.keyLocation
             )
         }

@@ -1,11 +1,11 @@
 /// The authentication, CORS and request ID settings of a listener, or of a route that overrides them.
-struct AccessKeys: Sendable, Equatable {
+struct AccessSettings: Sendable, Equatable {
     /// The keys that select an authentication method.
     private static let authentication = ["basic_auth", "forward_auth", "openid", "jwt"]
     static let names = authentication + ["cors", "request_id"]
 
     private(set) var authentication: Route.AuthenticationMethod?
-    private(set) var crossOrigin: Route.CrossOrigin?
+    private(set) var crossOrigin: Route.CORS?
     private var namesRequests = false
 
     init() {}
@@ -13,7 +13,7 @@ struct AccessKeys: Sendable, Equatable {
     var isOpenID: Bool { if case .openID = authentication { true } else { false } }
 
     /// Reads a section; what it does not set is taken from `outer`.
-    init(_ section: Section, pools: PoolNames, within outer: AccessKeys = AccessKeys()) {
+    init(_ section: Section, pools: PoolNames, within outer: AccessSettings = AccessSettings()) {
         self = outer
         let given = Self.authentication.filter { section.field($0) != nil }
         if given.count > 1, given != ["openid", "jwt"] {
@@ -31,7 +31,7 @@ struct AccessKeys: Sendable, Equatable {
             authentication = .openID(signIn)
         }
         if given == ["openid", "jwt"], let field = section.field("jwt") {
-            let tokens = field.isOff ? nil : Route.Tokens.read(field)
+            let tokens = field.isOff ? nil : Route.JWTAuth.read(field)
             if case .openID(var signIn) = authentication {
                 signIn.tokens = tokens
                 authentication = .openID(signIn)
@@ -39,19 +39,19 @@ struct AccessKeys: Sendable, Equatable {
                 authentication = .token(tokens)
             }
         }
-        if let field = section.field("cors") { crossOrigin = field.isOff ? nil : Route.CrossOrigin.read(field) }
+        if let field = section.field("cors") { crossOrigin = field.isOff ? nil : Route.CORS.read(field) }
         namesRequests = section.read("request_id", default: namesRequests) { $0.boolean() }
     }
 
-    private static func read(_ field: Field, _ key: String, pools: PoolNames, within outer: Route.AuthenticationMethod?)
+    private static func read(_ field: ConfigurationValue, _ key: String, pools: PoolNames, within outer: Route.AuthenticationMethod?)
         -> Route.AuthenticationMethod?
     {
-        let signIn: Route.OpenID? = if case .openID(let signIn) = outer { signIn } else { nil }
+        let signIn: Route.OIDC? = if case .openID(let signIn) = outer { signIn } else { nil }
         return switch key {
-        case "openid": Route.OpenID.read(field, within: signIn).map(Route.AuthenticationMethod.openID)
-        case "basic_auth": Route.Passwords.read(field).map(Route.AuthenticationMethod.password)
+        case "openid": Route.OIDC.read(field, within: signIn).map(Route.AuthenticationMethod.openID)
+        case "basic_auth": Route.BasicAuth.read(field).map(Route.AuthenticationMethod.password)
         case "forward_auth": Route.ForwardAuth.read(field, pools: pools).map(Route.AuthenticationMethod.service)
-        default: Route.Tokens.read(field).map(Route.AuthenticationMethod.token)
+        default: Route.JWTAuth.read(field).map(Route.AuthenticationMethod.token)
         }
     }
 

@@ -1,19 +1,19 @@
 import Base
 
 /// Detects conflicts between a node's listening addresses and systemd sockets.
-struct AddressClaims {
+struct AddressConflictChecker {
     /// TCP and UDP have separate port spaces.
     private enum Transport: Hashable { case tcp, udp }
 
     /// A port, Unix socket path or systemd socket.
-    private struct Place: Hashable {
-        private enum Spot: Hashable {
+    private struct Resource: Hashable {
+        private enum Identifier: Hashable {
             case port(Int)
             case path(String)
             case socket(String)
         }
 
-        private let spot: Spot
+        private let spot: Identifier
         private let transport: Transport
 
         /// Nil for a port that the kernel chooses.
@@ -33,7 +33,7 @@ struct AddressClaims {
     }
 
     /// The local addresses that a port is bound on.
-    enum Reach: Equatable {
+    enum BindScope: Equatable {
         /// `[::]`, which takes IPv4 too.
         case all
         /// `0.0.0.0`.
@@ -60,10 +60,10 @@ struct AddressClaims {
 
     private struct Claim {
         var owner: String
-        var places: [Place]
-        var reach: Reach
+        var places: [Resource]
+        var reach: BindScope
         /// The configured value; nil for a default address.
-        var field: Field?
+        var field: ConfigurationValue?
         /// Whether it is used only where systemd passes no socket, so that it conflicts only with the very same address.
         var isFallback = false
         /// Whether the owner is a UDP listener; two may share a port, and the kernel prefers the more specific address.
@@ -82,9 +82,9 @@ struct AddressClaims {
 
     init(
         _ section: Section,
-        listeners: [(listener: Listener, field: Field)],
+        listeners: [(listener: Listener, field: ConfigurationValue)],
         health: Configuration.Health?,
-        operators: [(endpoint: Endpoint, field: Field)],
+        operators: [(endpoint: Endpoint, field: ConfigurationValue)],
         cluster: Endpoint?
     ) {
         if section.field("admin") == nil { self.add(defaultOf: "admin.address", Configuration.adminDefault, [.tcp]) }
@@ -102,8 +102,8 @@ struct AddressClaims {
         self.add(health?.socket, .tcp, of: section.field("health"))
         self.add(health?.address, [.tcp], of: section.field("health"), isFallback: health?.socket != nil)
         for (endpoint, field) in operators {
-            let places = [Place(endpoint, .tcp)].compactMap { $0 }
-            self.claims.append(Claim(owner: field.path, places: places, reach: Reach(endpoint), field: field))
+            let places = [Resource(endpoint, .tcp)].compactMap { $0 }
+            self.claims.append(Claim(owner: field.path, places: places, reach: BindScope(endpoint), field: field))
         }
         // Gossip takes the port for UDP and for TCP.
         self.add(cluster, [.tcp, .udp], of: section.field("cluster"))
@@ -111,7 +111,7 @@ struct AddressClaims {
 
     /// Reports every claim that conflicts with an earlier one.
     func check() {
-        var taken: [Place: [Claim]] = [:]
+        var taken: [Resource: [Claim]] = [:]
         for claim in self.claims {
             let rival = claim.places.lazy.compactMap { taken[$0]?.first { $0.meets(claim) } }.first
             if let rival, let field = claim.field {
@@ -122,47 +122,47 @@ struct AddressClaims {
         }
     }
 
-    private static func entry(_ key: String, of field: Field) -> Tree.Entry? {
+    private static func entry(_ key: String, of field: ConfigurationValue) -> ConfigurationTree.Entry? {
         guard case .mapping(let entries) = field.value else { return nil }
         return entries.first { $0.key == key }
     }
 
     /// The value of a key, for reporting an error at it.
-    static func written(_ key: String, of field: Field?) -> Field? {
+    static func written(_ key: String, of field: ConfigurationValue?) -> ConfigurationValue? {
         guard let field, let entry = Self.entry(key, of: field) else { return nil }
-        return Field(
+        return ConfigurationValue(
             value: entry.tree.value,
             location: entry.tree.location,
-            path: Shown.path(field.path, key: key),
+            path: DiagnosticText.path(field.path, key: key),
             report: field.report
         )
     }
 
     private mutating func add(defaultOf path: String, _ endpoint: Endpoint, _ transports: [Transport]) {
-        let places = transports.compactMap { Place(endpoint, $0) }
-        self.claims.append(Claim(owner: "the default of \(path)", places: places, reach: Reach(endpoint)))
+        let places = transports.compactMap { Resource(endpoint, $0) }
+        self.claims.append(Claim(owner: "the default of \(path)", places: places, reach: BindScope(endpoint)))
     }
 
     private mutating func add(
         _ endpoint: Endpoint?,
         _ transports: [Transport],
-        of field: Field?,
+        of field: ConfigurationValue?,
         isFallback: Bool = false,
         isShared: Bool = false
     ) {
         guard let endpoint, let written = Self.written("address", of: field) else { return }
-        let places = transports.compactMap { Place(endpoint, $0) }
-        var claim = Claim(owner: written.path, places: places, reach: Reach(endpoint), field: written)
+        let places = transports.compactMap { Resource(endpoint, $0) }
+        var claim = Claim(owner: written.path, places: places, reach: BindScope(endpoint), field: written)
         (claim.isFallback, claim.isShared) = (isFallback, isShared)
         self.claims.append(claim)
     }
 
-    private mutating func add(_ socket: String?, _ transport: Transport, of field: Field?) {
+    private mutating func add(_ socket: String?, _ transport: Transport, of field: ConfigurationValue?) {
         guard let socket, let written = Self.written("socket", of: field) else { return }
         self.claims.append(
             Claim(
                 owner: written.path,
-                places: [Place(socket: socket, transport)],
+                places: [Resource(socket: socket, transport)],
                 reach: .all,
                 field: written,
                 remedy: "each needs a socket unit of its own, with another FileDescriptorName="

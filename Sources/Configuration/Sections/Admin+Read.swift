@@ -6,11 +6,11 @@ struct AdminSection {
     private static let hostLimit = 64
 
     /// The listening addresses with their source values; empty with `off`.
-    private(set) var addresses: [(endpoint: Endpoint, field: Field)] = []
+    private(set) var addresses: [(endpoint: Endpoint, field: ConfigurationValue)] = []
     /// The section's other settings.
     private(set) var access = Configuration.AdminAccess()
 
-    init(_ field: Field) {
+    init(_ field: ConfigurationValue) {
         if field.isOff { return }
         guard case .mapping = field.value else {
             field.failExpecting("off or a mapping with the key address")
@@ -26,23 +26,23 @@ struct AdminSection {
             return path
         }
         access.commands = section.read("commands", default: .all) { field in
-            let names = Configuration.AdminAccess.Commands.allCases.map(\.rawValue)
-            return field.choice(of: names).flatMap(Configuration.AdminAccess.Commands.init)
+            let names = Configuration.AdminAccess.CommandPolicy.allCases.map(\.rawValue)
+            return field.choice(of: names).flatMap(Configuration.AdminAccess.CommandPolicy.init)
         }
         self.warn(section)
     }
 
-    private static func addresses(_ section: Section) -> [(endpoint: Endpoint, field: Field)] {
+    private static func addresses(_ section: Section) -> [(endpoint: Endpoint, field: ConfigurationValue)] {
         let purpose = "where the admin API listens, such as 127.0.0.1:9901"
         guard let field = section.required("address", purpose) else { return [] }
         let fields = if case .list = field.value { field.list(of: "addresses", limit: addressLimit) } else { [field] }
         return fields.compactMap { field in field.endpoint(for: .listening).map { ($0, field) } }
     }
 
-    private static func host(_ field: Field) -> String? {
+    private static func host(_ field: ConfigurationValue) -> String? {
         let expected = "a host name without port, such as lb.example.com"
         guard let name = field.text(expecting: expected) else { return nil }
-        guard Names.isDomain(name) else {
+        guard NameSyntax.isDomain(name) else {
             field.failExpecting(expected)
             return nil
         }

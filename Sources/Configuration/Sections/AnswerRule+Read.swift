@@ -1,14 +1,14 @@
-extension Answers.ResponseRule {
+extension ResponseSettings.ResponseRule {
     /// The maximum number of rules per listener or route.
     private static let limit = 64
     /// The maximum number of header conditions or replacements per rule.
     private static let fieldLimit = 64
 
-    static func read(_ field: Field) -> [Self]? {
+    static func read(_ field: ConfigurationValue) -> [Self]? {
         field.list(of: "response rules", limit: self.limit).compactMap(readOne)
     }
 
-    private static func readOne(_ field: Field) -> Self? {
+    private static func readOne(_ field: ConfigurationValue) -> Self? {
         let keys = ["match", "headers", "replace", "expires", "status"]
         guard let section = Section(field, keys: keys) else { return nil }
         var rule = Self()
@@ -37,7 +37,7 @@ extension Answers.ResponseRule {
     }
 
     /// `404`, or `4xx` for all from 400 to 499.
-    private static func readStatus(_ field: Field) -> ClosedRange<Int>? {
+    private static func readStatus(_ field: ConfigurationValue) -> ClosedRange<Int>? {
         let text = field.value.scalar?.lowercased() ?? ""
         if let status = Quantity.integer(text), (200...599).contains(status) { return status...status }
         if text.hasSuffix("xx"), let hundreds = Quantity.integer(String(text.dropLast(2))), (2...5).contains(hundreds) {
@@ -47,9 +47,9 @@ extension Answers.ResponseRule {
         return nil
     }
 
-    private static func readConditions(_ field: Field) -> [Route.NamedValue] {
+    private static func readConditions(_ field: ConfigurationValue) -> [Route.NamedValue] {
         field.named("header names and values", limit: self.fieldLimit).compactMap { entry in
-            guard Names.isToken(entry.name) else {
+            guard NameSyntax.isToken(entry.name) else {
                 entry.failName("not a valid header name; use letters, digits and -")
                 return nil
             }
@@ -57,9 +57,9 @@ extension Answers.ResponseRule {
         }
     }
 
-    private static func readReplacements(_ field: Field) -> [Replacement] {
+    private static func readReplacements(_ field: ConfigurationValue) -> [Replacement] {
         field.named("header names, each with the keys regex and with", limit: self.fieldLimit).compactMap { entry in
-            if let fault = HeaderDirection.response.fault(of: entry.name) {
+            if let fault = HeaderContext.response.fault(of: entry.name) {
                 entry.failName(fault)
                 return nil
             }
@@ -67,7 +67,7 @@ extension Answers.ResponseRule {
                 let regex = section.required("regex", "what the whole value must match")?.expression(),
                 let text = section.required("with", "the new value")?.text(expecting: "a value")
             else { return nil }
-            guard Names.isPrintable(text) else {
+            guard NameSyntax.isPrintable(text) else {
                 section.field("with")?.fail("a header value cannot contain line breaks or control characters; remove them")
                 return nil
             }
@@ -75,7 +75,7 @@ extension Answers.ResponseRule {
         }
     }
 
-    private static func readExpiry(_ field: Field) -> Expiry? {
+    private static func readExpiry(_ field: ConfigurationValue) -> Expiry? {
         switch field.value.scalar?.lowercased() {
         case "epoch", "-1": return .past
         case "max": return .never

@@ -1,4 +1,4 @@
-extension Answers {
+extension ResponseSettings {
     /// The response settings keys of listeners and routes.
     static let keys = ["error_pages", "intercept_errors", "compression", "rewrite_back", "response_rules"]
 
@@ -7,12 +7,12 @@ extension Answers {
             pages: section.read("error_pages", default: [], ErrorPage.read),
             intercepted: section.readOptional("intercept_errors", readStatuses),
             compression: section.readOptional("compression", Compression.read),
-            rewriteBack: section.readOptional("rewrite_back", RewriteBack.read),
+            rewriteBack: section.readOptional("rewrite_back", ReverseRewrite.read),
             rules: section.readOptional("response_rules", ResponseRule.read)
         )
     }
 
-    private static func readStatuses(_ field: Field) -> [ClosedRange<Int>]? {
+    private static func readStatuses(_ field: ConfigurationValue) -> [ClosedRange<Int>]? {
         if field.isOff { return [] }
         return field.list(of: "statuses such as 503 or 5xx", limit: 200).compactMap { status in
             guard let range = status.value.scalar.flatMap(statuses) else {
@@ -33,14 +33,14 @@ extension Answers {
     }
 }
 
-extension Answers.ErrorPage {
+extension ResponseSettings.ErrorPage {
     /// The 200 error statuses, plus `4xx` and `5xx`.
     private static let statusLimit = 202
 
     /// Parses `error_pages`; an exact status takes precedence over a class.
-    static func read(_ field: Field) -> [Self]? {
+    static func read(_ field: ConfigurationValue) -> [Self]? {
         let pages = field.named("statuses and files", limit: statusLimit).flatMap { entry -> [Self] in
-            guard let statuses = Answers.statuses(entry.name) else {
+            guard let statuses = ResponseSettings.statuses(entry.name) else {
                 entry.failName("error pages need a status 400 to 599, 4xx or 5xx")
                 return []
             }
@@ -59,7 +59,7 @@ extension Answers.ErrorPage {
         return pages.filter { $0.statuses.count == 1 } + pages.filter { $0.statuses.count > 1 }
     }
 
-    private static func format(of path: String, at field: Field) -> Format? {
+    private static func format(of path: String, at field: ConfigurationValue) -> Format? {
         let ending = path.lowercased().split(separator: ".").last.map(String.init) ?? ""
         if let format = ending == "htm" ? .html : Format(rawValue: ending) { return format }
         field.fail(
@@ -69,11 +69,11 @@ extension Answers.ErrorPage {
     }
 }
 
-extension Answers.Compression {
+extension ResponseSettings.Compression {
     /// The maximum number of media types.
     private static let typeLimit = 256
 
-    static func read(_ field: Field) -> Self? {
+    static func read(_ field: ConfigurationValue) -> Self? {
         var compression = Self()
         if let isOn = field.value.truth {
             compression.isOn = isOn
@@ -94,11 +94,11 @@ extension Answers.Compression {
         return compression
     }
 
-    private static func readType(_ field: Field) -> String? {
+    private static func readType(_ field: ConfigurationValue) -> String? {
         let expected = "a media type such as application/json or text/*"
         guard let text = field.text(expecting: expected) else { return nil }
         let parts = text.split(separator: "/", omittingEmptySubsequences: false).map(String.init)
-        guard parts.count == 2, parts.allSatisfy(Names.isToken), text.filter({ $0 == "*" }).count <= 1 || text == "*/*"
+        guard parts.count == 2, parts.allSatisfy(NameSyntax.isToken), text.filter({ $0 == "*" }).count <= 1 || text == "*/*"
         else {
             field.failExpecting(expected, remedy: "leave charset and other parameters out")
             return nil
@@ -107,10 +107,10 @@ extension Answers.Compression {
     }
 }
 
-extension Answers.RewriteBack {
+extension ResponseSettings.ReverseRewrite {
     private static let replacementLimit = 64
 
-    static func read(_ field: Field) -> Self? {
+    static func read(_ field: ConfigurationValue) -> Self? {
         if let isOn = field.value.truth { return Self(scope: isOn ? .all : .nothing) }
         let keys = ["locations", "cookie_paths", "cookie_domains"]
         guard let section = Section(field, keys: keys) else { return nil }
@@ -121,17 +121,17 @@ extension Answers.RewriteBack {
         return back
     }
 
-    private static func readReplacements(_ field: Field) -> [Answers.Replacement]? {
+    private static func readReplacements(_ field: ConfigurationValue) -> [ResponseSettings.Replacement]? {
         let entries = field.named("backend values and their replacements", limit: replacementLimit)
         return entries.compactMap { entry in
             guard let text = entry.field.text(expecting: "a replacement") else { return nil }
-            guard !entry.name.isEmpty, Names.isVisibleASCII(entry.name), text.isEmpty || Names.isVisibleASCII(text),
+            guard !entry.name.isEmpty, NameSyntax.isVisibleASCII(entry.name), text.isEmpty || NameSyntax.isVisibleASCII(text),
                 !(entry.name + text).contains(";")
             else {
                 entry.field.fail("both values must be visible ASCII without spaces or semicolons; encode the rest")
                 return nil
             }
-            return Answers.Replacement(from: entry.name, to: text)
+            return ResponseSettings.Replacement(from: entry.name, to: text)
         }
     }
 }
@@ -139,11 +139,11 @@ extension Answers.RewriteBack {
 extension Route {
     /// Parses the route's response settings, and reports those that have no effect with its target.
     mutating func readAnswers(_ section: Section) {
-        self.answers = Answers.read(section)
+        self.answers = ResponseSettings.read(section)
         guard let own = ownAnswer else { return }
         let useful =
             (own == "redirect" ? [] : ["error_pages"]) + (self.files == nil ? [] : ["response_rules", "compression"])
-        for key in Answers.keys where !useful.contains(key) {
+        for key in ResponseSettings.keys where !useful.contains(key) {
             section.field(key)?.fail("has no effect with \(own), which uses no backend; remove it")
         }
     }

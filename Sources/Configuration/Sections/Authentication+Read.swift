@@ -1,11 +1,11 @@
 // Parsers for `basic_auth`, `forward_auth` and `jwt`.
 
-extension Route.Passwords {
+extension Route.BasicAuth {
     /// The maximum number of inline users; a file may have more.
     private static let userLimit = 1_000
 
     /// Parses the path of a users file, or a mapping.
-    static func read(_ field: Field) -> Self? {
+    static func read(_ field: ConfigurationValue) -> Self? {
         var passwords = Self()
         guard case .mapping = field.value else {
             passwords.file = readFile(field)
@@ -14,7 +14,7 @@ extension Route.Passwords {
         guard let section = Section(field, keys: ["users_file", "users", "realm", "user_header"]) else { return nil }
         passwords.file = section.readOptional("users_file", readFile)
         for entry in section.field("users")?.named("user names and password hashes", limit: userLimit) ?? [] {
-            if entry.name.isEmpty || entry.name.contains(":") || !Names.isPrintable(entry.name) {
+            if entry.name.isEmpty || entry.name.contains(":") || !NameSyntax.isPrintable(entry.name) {
                 entry.failName("a user name cannot contain colons or control characters; choose another name")
             }
             guard let hash = entry.field.hiddenText(expecting: "a password hash") else { continue }
@@ -35,7 +35,7 @@ extension Route.Passwords {
         return passwords
     }
 
-    private static func readFile(_ field: Field) -> String? {
+    private static func readFile(_ field: ConfigurationValue) -> String? {
         guard let path = field.absolutePath(of: "an htpasswd file") else { return nil }
         field.report.expect(file: .users(path), at: field)
         return path
@@ -46,7 +46,7 @@ extension Route.ForwardAuth {
     /// The maximum number of names in a header list.
     private static let headerLimit = 64
 
-    static func read(_ field: Field, pools: PoolNames) -> Self? {
+    static func read(_ field: ConfigurationValue, pools: PoolNames) -> Self? {
         let keys = ["pool", "path", "host", "send_headers", "copy_headers", "login_url", "login_for", "return_to"]
         guard let section = Section(field, keys: keys) else { return nil }
         let path = section.read("path", default: "/") { field in
@@ -68,10 +68,10 @@ extension Route.ForwardAuth {
             return host
         }
         let readers = section.readOptional("login_for") { field in
-            field.choice(of: SignInFor.allCases.map(\.rawValue)).flatMap(SignInFor.init)
+            field.choice(of: LoginAudience.allCases.map(\.rawValue)).flatMap(LoginAudience.init)
         }
         let way = section.readOptional("return_to") { field in
-            field.choice(of: WayBack.allCases.map(\.rawValue)).flatMap(WayBack.init)
+            field.choice(of: ReturnTarget.allCases.map(\.rawValue)).flatMap(ReturnTarget.init)
         }
         if signIn == nil { section.field("return_to")?.fail("has no effect without login_url; remove it") }
         guard let pool = section.required("pool", "the pool of the auth service").flatMap(pools.index) else {
@@ -86,11 +86,11 @@ extension Route.ForwardAuth {
     }
 }
 
-extension Route.Tokens {
+extension Route.JWTAuth {
     /// The maximum number of issuers or audiences.
     private static let listLimit = 64
 
-    static func read(_ field: Field) -> Self? {
+    static func read(_ field: ConfigurationValue) -> Self? {
         let keys = ["jwks_file", "jwks_url", "issuer", "audience", "leeway", "cookie", "query", "claim_headers"]
         guard let section = Section(field, keys: keys) else { return nil }
         func texts(_ key: String, _ what: String) -> [String] {
@@ -103,7 +103,7 @@ extension Route.Tokens {
             audiences: texts("audience", "audiences"),
             leeway: section.read("leeway", default: .seconds(60)) { $0.duration(in: .zero ... .seconds(3_600)) },
             cookie: section.readOptional("cookie") { field in
-                guard let name = field.text(expecting: "the name of a cookie"), Names.isToken(name) else {
+                guard let name = field.text(expecting: "the name of a cookie"), NameSyntax.isToken(name) else {
                     field.failExpecting("the name of a cookie")
                     return nil
                 }
@@ -113,7 +113,7 @@ extension Route.Tokens {
                 guard let name = field.text(expecting: "the name of a parameter such as access_token") else {
                     return nil
                 }
-                guard !name.isEmpty, Names.isPrintable(name) else {
+                guard !name.isEmpty, NameSyntax.isPrintable(name) else {
                     field.failExpecting("the name of a parameter such as access_token")
                     return nil
                 }
@@ -124,7 +124,7 @@ extension Route.Tokens {
         return place == nil ? nil : tokens
     }
 
-    private static func readKeys(_ section: Section) -> Route.KeyPlace? {
+    private static func readKeys(_ section: Section) -> Route.JWKSLocation? {
         if let url = section.field("jwks_url") {
             section.field("jwks_file")?.fail("jwks_file and jwks_url exclude each other; keep one")
             let text = url.address(expecting: "a URL such as https://login.example.com/jwks.json") { text in
@@ -144,11 +144,11 @@ extension Route.Tokens {
     }
 }
 
-extension Field {
+extension ConfigurationValue {
     /// Parses a mapping of backend header names to claim names.
     func claimHeaders() -> [Route.HeaderLine] {
         named("header names and claims", limit: 64).compactMap { entry in
-            if let fault = HeaderDirection.request.fault(of: entry.name) {
+            if let fault = HeaderContext.request.fault(of: entry.name) {
                 entry.failName(fault)
                 return nil
             }
@@ -161,7 +161,7 @@ extension Field {
     /// Parses the name of a request header that may be changed.
     fileprivate func requestFieldName() -> String? {
         guard let name = text(expecting: "a header name") else { return nil }
-        if let fault = HeaderDirection.request.fault(of: name) {
+        if let fault = HeaderContext.request.fault(of: name) {
             fail(fault)
             return nil
         }
@@ -171,7 +171,7 @@ extension Field {
     /// Parses a URL or path without spaces or a fragment.
     fileprivate func address(expecting expected: String, where isWanted: (String) -> Bool) -> String? {
         guard let text = text(expecting: expected) else { return nil }
-        guard isWanted(text), !text.hasPrefix("//"), Names.isVisibleASCII(text), !text.contains("#") else {
+        guard isWanted(text), !text.hasPrefix("//"), NameSyntax.isVisibleASCII(text), !text.contains("#") else {
             failExpecting(expected)
             return nil
         }

@@ -1,9 +1,9 @@
-extension ListedBackend {
+extension BackendListEntry {
     /// The keys of a backend entry.
     static let keys = ["address", "name"] + Pool.Backend.sharedKeys
 
     /// Reads an element of a list of backends: an address, or a mapping; nil without a usable address.
-    static func read(_ field: Field) -> Self? {
+    static func read(_ field: ConfigurationValue) -> Self? {
         guard case .mapping = field.value else {
             return field.endpoint(for: .connecting).map { Self(name: field.value.scalar ?? "", address: $0) }
         }
@@ -33,21 +33,21 @@ extension ListedBackend {
         zone = section.readOptional("zone") { $0.name() }
         backup = section.readOptional("backup", Self.readBackup)
         addresses = section.readOptional("addresses") { field in
-            field.choice(of: Pool.AddressUse.allCases.map(\.rawValue)).flatMap(Pool.AddressUse.init)
+            field.choice(of: Pool.AddressSelection.allCases.map(\.rawValue)).flatMap(Pool.AddressSelection.init)
         }
     }
 
-    private static func readName(_ field: Field) -> String? {
+    private static func readName(_ field: ConfigurationValue) -> String? {
         guard let name = field.text(expecting: "a name") else { return nil }
-        guard Names.isBackendName(name) else {
-            field.failExpecting(Names.backendNameRule)
+        guard NameSyntax.isBackendName(name) else {
+            field.failExpecting(NameSyntax.backendNameRule)
             return nil
         }
         return name
     }
 
     /// `true` is the first tier of backups.
-    private static func readBackup(_ field: Field) -> Int? {
+    private static func readBackup(_ field: ConfigurationValue) -> Int? {
         if let truth = field.value.truth { return truth ? 1 : 0 }
         let range = 1...Pool.Backend.backupMax
         if let number = field.value.scalar.flatMap(Quantity.integer), range.contains(number) { return number }

@@ -32,7 +32,7 @@ extension Pool {
                 if let other = addresses[identity] {
                     field.fail("\(other) has the same address; remove one, or add their weights")
                 } else if let other = names[backend.name] {
-                    field.fail("\(other) has the same name \(Shown.text(backend.name)); give each a unique name")
+                    field.fail("\(other) has the same name \(DiagnosticText.text(backend.name)); give each a unique name")
                 }
                 addresses[identity] = addresses[identity] ?? field.path
                 names[backend.name] = names[backend.name] ?? field.path
@@ -56,21 +56,21 @@ enum BackendEntry {
     private static let sourceKeys = ["srv", "file", "url"]
 
     /// Parses an entry; reports an error and returns nil if it is invalid.
-    static func read(_ field: Field) -> Self? {
+    static func read(_ field: ConfigurationValue) -> Self? {
         guard case .mapping = field.value else {
-            return ListedBackend.read(field).map { .backend($0.backend(.template)) }
+            return BackendListEntry.read(field).map { .backend($0.backend(.template)) }
         }
-        let keys = ListedBackend.keys + ["srv", "file"] + Pool.RemoteList.keys
+        let keys = BackendListEntry.keys + ["srv", "file"] + Pool.RemoteList.keys
         guard let section = Section(field, keys: keys) else { return nil }
         let remote = Pool.RemoteList.read(section)
-        guard isSource(field) else { return ListedBackend.read(section).map { .backend($0.backend(.template)) } }
+        guard isSource(field) else { return BackendListEntry.read(section).map { .backend($0.backend(.template)) } }
         let places = (["address"] + sourceKeys).filter { section.field($0) != nil }
         guard places.count == 1 else {
             field.fail("has \(places.joined(separator: " and ")); use a separate entry for each")
             return nil
         }
         section.field("name")?.fail("a list names its own backends; remove it")
-        var defaults = ListedBackend(name: "", address: .unix(""))
+        var defaults = BackendListEntry(name: "", address: .unix(""))
         defaults.readShared(section)
         let kind =
             section.readOptional("srv", readService) ?? section.readOptional("file", readFile)
@@ -79,16 +79,16 @@ enum BackendEntry {
     }
 
     /// Whether an element of `backends` names a list.
-    static func isSource(_ field: Field) -> Bool {
+    static func isSource(_ field: ConfigurationValue) -> Bool {
         guard case .mapping(let entries) = field.value else { return false }
         return entries.contains { sourceKeys.contains($0.key) }
     }
 
-    private static func readService(_ field: Field) -> Pool.BackendSource.Kind? {
+    private static func readService(_ field: ConfigurationValue) -> Pool.BackendSource.Kind? {
         let expected = "the name of SRV records, such as _http._tcp.app.example"
         guard let written = field.text(expecting: expected) else { return nil }
         let name = written.hasSuffix(".") ? String(written.dropLast()) : written
-        guard Names.isDomain(name), ScopedAddress(v4: name) == nil else {
+        guard NameSyntax.isDomain(name), ScopedAddress(v4: name) == nil else {
             field.failExpecting(expected, remedy: name.contains(":") ? "omit the port; SRV records provide it" : nil)
             return nil
         }
@@ -96,7 +96,7 @@ enum BackendEntry {
         return .services(written)
     }
 
-    private static func readFile(_ field: Field) -> Pool.BackendSource.Kind? {
+    private static func readFile(_ field: ConfigurationValue) -> Pool.BackendSource.Kind? {
         guard let path = field.absolutePath(of: "a file with a list of backends") else { return nil }
         field.report.expect(file: .backends(path), at: field)
         return .file(path)

@@ -17,7 +17,7 @@ extension BanRule {
         return field.list(of: "rules", limit: ruleLimit).compactMap { read($0, of: owner) }
     }
 
-    private static func read(_ field: Field, of owner: Owner) -> Self? {
+    private static func read(_ field: ConfigurationValue, of owner: Owner) -> Self? {
         let keys = ["counts", "paths"] + countingKeys + ["except"] + (owner == .route ? [] : ["lists"])
         guard let section = Section(field, keys: keys) else { return nil }
         var rule = Self()
@@ -45,7 +45,7 @@ extension BanRule {
             of: "refusals, failed_logins, requests and statuses",
             limit: Self.listLimit
         ) ?? [] {
-            if let range = field.value.scalar.flatMap(Answers.statuses) {
+            if let range = field.value.scalar.flatMap(ResponseSettings.statuses) {
                 statuses.append(range)
             } else if let offense = field.value.scalar.map(LegacyNames.resolve).flatMap(Offense.init) {
                 offenses.insert(offense)
@@ -71,7 +71,7 @@ extension BanRule {
 }
 
 extension BanList {
-    fileprivate static func read(_ field: Field) -> Self? {
+    fileprivate static func read(_ field: ConfigurationValue) -> Self? {
         guard case .mapping = field.value else {
             guard field.value.scalar?.contains("://") == true else { return readFile(field) }
             return field.webURL(expecting: "the URL of a list of addresses").map { .url(remote($0.text)) }
@@ -97,7 +97,7 @@ extension BanList {
         return list
     }
 
-    private static func readFile(_ field: Field) -> Self? {
+    private static func readFile(_ field: ConfigurationValue) -> Self? {
         guard let path = field.absolutePath(of: "a list of addresses, or its URL") else { return nil }
         field.report.expect(file: .addresses(path), at: field)
         return .file(path)

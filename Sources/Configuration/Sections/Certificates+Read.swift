@@ -1,14 +1,14 @@
 import Base
 
-extension Certificates {
-    static func read(_ field: Field) -> Self? {
+extension ACMESettings {
+    static func read(_ field: ConfigurationValue) -> Self? {
         let keys = ["email", "acme_server", "account", "challenge", "dns", "profile", "chain"]
         guard let section = Section(field, keys: keys) else { return nil }
         var certificates = Self()
         certificates.email = section.readOptional("email", readEmail)
-        certificates.authority = section.read("acme_server", default: certificates.authority, Authority.read)
-        certificates.account = section.readOptional("account", Account.read)
-        if certificates.authority == Authority.zeroSSL, section.field("account") == nil {
+        certificates.authority = section.read("acme_server", default: certificates.authority, ACMEServer.read)
+        certificates.account = section.readOptional("account", ExternalAccount.read)
+        if certificates.authority == ACMEServer.zeroSSL, section.field("account") == nil {
             section.field("acme_server")?
                 .fail("zerossl needs account: {key_id: ID, hmac_file: FILE}, with the EAB credentials from its website")
         }
@@ -23,20 +23,20 @@ extension Certificates {
         return certificates
     }
 
-    private static func readTitle(_ field: Field, _ expected: String) -> String? {
+    private static func readTitle(_ field: ConfigurationValue, _ expected: String) -> String? {
         guard let text = field.text(expecting: expected) else { return nil }
-        guard (1...200).contains(text.utf8.count), Names.isPrintable(text) else {
+        guard (1...200).contains(text.utf8.count), NameSyntax.isPrintable(text) else {
             field.failExpecting(expected)
             return nil
         }
         return text
     }
 
-    private static func readEmail(_ field: Field) -> String? {
+    private static func readEmail(_ field: ConfigurationValue) -> String? {
         let expected = "an email address that you read, not one of example.com"
         guard let text = field.text(expecting: expected) else { return nil }
         let parts = text.split(separator: "@", omittingEmptySubsequences: false)
-        guard parts.count == 2, !parts[0].isEmpty, Names.isDomain(String(parts[1])), Names.isVisibleASCII(text) else {
+        guard parts.count == 2, !parts[0].isEmpty, NameSyntax.isDomain(String(parts[1])), NameSyntax.isVisibleASCII(text) else {
             field.failExpecting(expected)
             return nil
         }
@@ -44,16 +44,16 @@ extension Certificates {
     }
 }
 
-extension Certificates.Authority {
+extension ACMESettings.ACMEServer {
     /// Parses a well-known server name, or a mapping with an ACME directory URL.
-    fileprivate static func read(_ field: Field) -> Self? {
+    fileprivate static func read(_ field: ConfigurationValue) -> Self? {
         guard case .mapping = field.value else { return field.choice(of: known.keys.sorted()).flatMap { known[$0] } }
         guard let section = Section(field, keys: ["url", "ca"]),
             let url = section.required("url", "the ACME directory, such as https://ca.example/acme/directory")
         else { return nil }
         let expected = "a URL that begins with https://"
         guard let text = url.text(expecting: expected) else { return nil }
-        guard text.hasPrefix("https://"), text.utf8.count > 8, Names.isVisibleASCII(text) else {
+        guard text.hasPrefix("https://"), text.utf8.count > 8, NameSyntax.isVisibleASCII(text) else {
             url.failExpecting(expected)
             return nil
         }
@@ -61,8 +61,8 @@ extension Certificates.Authority {
     }
 }
 
-extension Certificates.Account {
-    fileprivate static func read(_ field: Field) -> Self? {
+extension ACMESettings.ExternalAccount {
+    fileprivate static func read(_ field: ConfigurationValue) -> Self? {
         guard let section = Section(field, keys: ["key_id", "hmac_file"]),
             let keyID = section.required("key_id", "the EAB key ID issued by the CA")?.text(),
             let file = section.required("hmac_file", "the file with the EAB key issued by the CA"),
@@ -73,8 +73,8 @@ extension Certificates.Account {
     }
 }
 
-extension Certificates.DNS {
-    fileprivate static func read(_ field: Field) -> Self? {
+extension ACMESettings.DNS {
+    fileprivate static func read(_ field: ConfigurationValue) -> Self? {
         guard let section = Section(field, keys: ["exec", "server", "key_name", "key_file", "wait"]) else { return nil }
         let exec = section.field("exec")
         guard let means = section.field("server") == nil ? readPrograms(section) : readServer(section) else {
@@ -85,7 +85,7 @@ extension Certificates.DNS {
         return Self(means: means, wait: wait)
     }
 
-    private static func readPrograms(_ section: Section) -> Means? {
+    private static func readPrograms(_ section: Section) -> Provider? {
         let purpose = "the program that sets and removes TXT records; or server, a name server that takes updates"
         guard let exec = section.required("exec", purpose) else { return nil }
         guard case .mapping = exec.value else {
@@ -98,7 +98,7 @@ extension Certificates.DNS {
         return .programs(present: present, cleanup: cleanup)
     }
 
-    private static func readServer(_ section: Section) -> Means? {
+    private static func readServer(_ section: Section) -> Provider? {
         guard let address = section.field("server")?.nameServer(),
             let name = section.required("key_name", "the name of the TSIG key for DNS updates")?.text(),
             let file = section.required("key_file", "the file with that key in base64"),
@@ -118,7 +118,7 @@ extension Listener.TLS {
     /// Parses `auto`: a list of names, or `true` for the routes' hosts.
     ///
     /// A nested list shares one certificate and becomes one space-separated string.
-    static func readAutomatic(_ field: Field, routed: [String], isOpen: Bool) -> [String] {
+    static func readAutomatic(_ field: ConfigurationValue, routed: [String], isOpen: Bool) -> [String] {
         if meansRoutes(field) {
             if routed.isEmpty, !isOpen {
                 field.fail("no route of the listener names a host exactly; write {auto: [example.com]}")
@@ -144,15 +144,15 @@ extension Listener.TLS {
     }
 
     /// Whether a value of `auto` stands for the hosts that routes name.
-    static func meansRoutes(_ field: Field) -> Bool { field.isWord("auto") || field.value.truth == true }
+    static func meansRoutes(_ field: ConfigurationValue) -> Bool { field.isWord("auto") || field.value.truth == true }
 
-    private static func readName(_ field: Field) -> String? {
+    private static func readName(_ field: ConfigurationValue) -> String? {
         let expected = "a host name such as www.example.com"
         guard let text = field.text(expecting: expected)?.lowercased() else { return nil }
         // A CA cannot validate loopback or wildcard addresses.
         if let address = IPAddress(text), !address.isLoopback, !address.isWildcard { return address.text }
         let name = text.hasPrefix("*.") ? String(text.dropFirst(2)) : text
-        guard Names.isDomain(name), name.contains("."), ScopedAddress(v4: name) == nil else {
+        guard NameSyntax.isDomain(name), name.contains("."), ScopedAddress(v4: name) == nil else {
             field.failExpecting(expected)
             return nil
         }
@@ -184,7 +184,7 @@ extension Listener {
     }
 }
 
-extension Certificates {
+extension ACMESettings {
     /// Chooses the challenge types that suit the listeners, unless the file sets one.
     ///
     /// Ports may be remapped in front of the node, so the other type stays as a fallback if a listener supports it.
@@ -224,8 +224,8 @@ extension Configuration {
     /// Reports settings that prevent listeners from ordering certificates.
     static func checkCertificates(
         _ section: Section,
-        _ certificates: Certificates?,
-        listeners: [(listener: Listener, field: Field)],
+        _ certificates: ACMESettings?,
+        listeners: [(listener: Listener, field: ConfigurationValue)],
         cluster: Cluster?
     ) {
         let automatic = listeners.filter(\.listener.ordersCertificates)
@@ -235,7 +235,7 @@ extension Configuration {
             }
             return
         }
-        let field = AddressClaims.written("tls", of: first.field) ?? first.field
+        let field = AddressConflictChecker.written("tls", of: first.field) ?? first.field
         guard section.field("certificates") != nil else {
             return field.fail("needs the section certificates, such as certificates: {authority: letsencrypt}")
         }
@@ -243,10 +243,10 @@ extension Configuration {
         let names = together.flatMap { $0.split(separator: " ").map(String.init) }
         let wildcard = names.first { $0.hasPrefix("*.") }
         if let wildcard, certificates?.dns == nil {
-            field.fail("\(Shown.text(wildcard)) requires the DNS challenge; add dns to the section certificates")
+            field.fail("\(DiagnosticText.text(wildcard)) requires the DNS challenge; add dns to the section certificates")
         }
         if let address = names.first(where: { IPAddress($0) != nil }), certificates?.dns != nil {
-            field.fail("\(Shown.text(address)) cannot use the DNS challenge; remove it, or dns from certificates")
+            field.fail("\(DiagnosticText.text(address)) cannot use the DNS challenge; remove it, or dns from certificates")
         }
         if !listeners.contains(where: \.listener.isPlainHTTP), certificates?.challenges == [.http] {
             field.warn(

@@ -1,7 +1,7 @@
 import Base
 
 /// Detects proxy loops: a listener that routes to a pool with that listener as a backend.
-struct Circles {
+struct ProxyLoopChecker {
     private let pools: [Pool]
     private let section: Section
 
@@ -39,15 +39,15 @@ struct Circles {
         }
     }
 
-    private func field(of backend: Int, in pool: Pool) -> Field? {
+    private func field(of backend: Int, in pool: Pool) -> ConfigurationValue? {
         guard case .mapping(let named)? = section.field("pools")?.value,
             case .mapping(let keys)? = named.first(where: { $0.key == pool.name })?.tree.value,
             let list = keys.first(where: { $0.key == "backends" })?.tree
         else { return nil }
-        let backends = Field(
+        let backends = ConfigurationValue(
             value: list.value,
             location: list.location,
-            path: "\(Shown.path("pools", key: pool.name)).backends",
+            path: "\(DiagnosticText.path("pools", key: pool.name)).backends",
             report: section.field.report
         )
         .list(of: "backends", limit: Pool.backendLimit)

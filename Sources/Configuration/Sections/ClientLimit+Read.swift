@@ -2,7 +2,7 @@ extension ClientLimit {
     private static let countRange = 1...1_000_000
 
     /// Reads the limit of an http listener or of a route.
-    static func read(_ field: Field) -> Self? {
+    static func read(_ field: ConfigurationValue) -> Self? {
         guard let section = Section(field, keys: ["connections", "key", "except"]) else { return nil }
         var limit = read(section, of: "connections")
         let key = section.read("key", default: .clientIP, Pool.HashKey.read)
@@ -12,7 +12,7 @@ extension ClientLimit {
     }
 
     /// Reads the limit of a listener with another protocol, on `connections` or `sessions`.
-    static func read(_ field: Field, of unit: String) -> Self? {
+    static func read(_ field: ConfigurationValue, of unit: String) -> Self? {
         Section(field, keys: [unit, "except"]).flatMap { read($0, of: unit) }
     }
 

@@ -6,7 +6,7 @@ extension Configuration.Cluster {
     /// Shorter intervals waste packets; with longer ones, counts outlive most exchanges.
     private static let intervalRange = Duration.milliseconds(20)...Duration.seconds(1)
 
-    static func read(_ field: Field) -> Self? {
+    static func read(_ field: ConfigurationValue) -> Self? {
         let keys = ["name", "address", "advertise", "join", "key_file", "insecure", "gossip_interval", "join_timeout"]
         guard let section = Section(field, keys: keys) else { return nil }
         var cluster = Self.defaults
@@ -24,7 +24,7 @@ extension Configuration.Cluster {
         return cluster
     }
 
-    private static func readAdvertised(_ field: Field) -> Endpoint? {
+    private static func readAdvertised(_ field: ConfigurationValue) -> Endpoint? {
         guard let endpoint = field.endpoint(for: .advertising) else { return nil }
         guard case .ip(let text, _) = endpoint, let literal = ScopedAddress(text), !literal.address.isWildcard
         else {
@@ -36,7 +36,7 @@ extension Configuration.Cluster {
         return endpoint
     }
 
-    private static func readMembers(_ list: Field) -> [Endpoint] {
+    private static func readMembers(_ list: ConfigurationValue) -> [Endpoint] {
         var owners: [String: String] = [:]
         return list.list(of: "members", limit: joinLimit).compactMap { field in
             guard let endpoint = field.endpoint(for: .joining) else { return nil }

@@ -10,10 +10,10 @@ extension Configuration {
     ]
 
     /// Parses the whole file; nil if its root is not a mapping.
-    static func read(_ root: Field) -> Configuration? {
+    static func read(_ root: ConfigurationValue) -> Configuration? {
         guard let section = Section(root, keys: sections) else { return nil }
         root.report.maps = section.field("maps")?.names ?? []
-        root.report.openListeners = PartSource.openListeners(in: section)
+        root.report.openListeners = FragmentSource.openListeners(in: section)
         var pools = readPools(section)
         let listeners = readListeners(section, pools: PoolNames(section.field("pools"), pools: pools))
         expectPools(section, for: listeners.map(\.listener))
@@ -24,9 +24,9 @@ extension Configuration {
         let health = section.readOptional("health", Health.read)
         let cluster = section.readOptional("cluster", Cluster.read)
         let operators = (written?.addresses ?? []) + [metrics].compactMap { $0 }
-        AddressClaims(section, listeners: listeners, health: health, operators: operators, cluster: cluster?.address)
+        AddressConflictChecker(section, listeners: listeners, health: health, operators: operators, cluster: cluster?.address)
             .check()
-        InstanceClaims(
+        InstancePortChecker(
             section,
             listeners: listeners,
             health: health,
@@ -37,20 +37,20 @@ extension Configuration {
         .check()
         let maps = ValueMap.readAll(section.field("maps"))
         ValueMap.checkPools(section.field("maps"), maps, named: listeners.flatMap(\.listener.routes))
-        let circles = Circles(section, pools: pools)
+        let circles = ProxyLoopChecker(section, pools: pools)
         if written?.access.tokenFile == nil {
             circles.rejectRolloutBackends(reaching: written?.addresses.map(\.endpoint) ?? [adminDefault])
         }
-        let conditions = IdentityConditions(maps)
+        let conditions = IdentityConditionChecker(maps)
         for (listener, field) in listeners {
             circles.check(listener)
             conditions.check(listener, field)
-            FileAliases.check(listener, field)
+            FileAliasChecker.check(listener, field)
         }
         checkStickyKeys(section, pools: pools, cluster: cluster)
-        Route.OpenID.check(listeners, cluster: cluster)
-        let traces = section.readOptional("traces", Traces.read)
-        let certificates = section.readOptional("certificates", Certificates.read)?.suited(
+        Route.OIDC.check(listeners, cluster: cluster)
+        let traces = section.readOptional("traces", TracingSettings.read)
+        let certificates = section.readOptional("certificates", ACMESettings.read)?.suited(
             to: listeners.map(\.listener)
         )
         checkCertificates(section, certificates, listeners: listeners, cluster: cluster)
@@ -94,7 +94,7 @@ extension Configuration {
         _ = section.required("pools", "name at least one pool and its backends")
     }
 
-    private static func readListeners(_ section: Section, pools: PoolNames) -> [(listener: Listener, field: Field)] {
+    private static func readListeners(_ section: Section, pools: PoolNames) -> [(listener: Listener, field: ConfigurationValue)] {
         let purpose = "name at least one listener and its address"
         let field = section.awaitsRollout ? section.field("listeners") : section.required("listeners", purpose)
         return (field?.named("listeners", limit: listenerLimit) ?? []).compactMap { entry in
@@ -102,7 +102,7 @@ extension Configuration {
         }
     }
 
-    private static func readMetrics(_ section: Section) -> (endpoint: Endpoint, field: Field)? {
+    private static func readMetrics(_ section: Section) -> (endpoint: Endpoint, field: ConfigurationValue)? {
         guard let field = section.field("metrics"), !field.isOff,
             let address = Section(field, keys: ["address"])?
                 .required("address", "where Prometheus scrapes /metrics, such as 0.0.0.0:9903")
@@ -117,7 +117,7 @@ extension Section {
 }
 
 extension Configuration.Health {
-    fileprivate static func read(_ field: Field) -> Self? {
+    fileprivate static func read(_ field: ConfigurationValue) -> Self? {
         let purpose = "where the layer 4 load balancer probes this node, such as 0.0.0.0:9902"
         guard let place = Section(field, keys: ["socket", "address"])?.listeningPlace(purpose),
             place.socket != nil || place.address != nil

@@ -1,7 +1,7 @@
-extension Route.CrossOrigin {
+extension Route.CORS {
     private static let listLimit = 256
 
-    static func read(_ field: Field) -> Self? {
+    static func read(_ field: ConfigurationValue) -> Self? {
         let keys = ["origins", "methods", "headers", "expose_headers", "credentials", "max_age"]
         guard let section = Section(field, keys: keys) else { return nil }
         func names(_ key: String, _ what: String) -> [String] {
@@ -37,16 +37,16 @@ extension Route.CrossOrigin {
     }
 
     /// Parses an origin, in which `*` may replace the start of the host or the port.
-    private static func readOrigin(_ field: Field) -> String? {
+    private static func readOrigin(_ field: ConfigurationValue) -> String? {
         let expected = "an origin such as https://app.example.com, https://*.example.com or http://localhost:*"
         guard let text = field.text(expecting: expected)?.lowercased() else { return nil }
         let parts = text.split(separator: "://", maxSplits: 1, omittingEmptySubsequences: false)
-        guard parts.count == 2, Names.isToken(String(parts[0])), !parts[0].contains("*") else {
+        guard parts.count == 2, NameSyntax.isToken(String(parts[0])), !parts[0].contains("*") else {
             field.failExpecting(expected)
             return nil
         }
         let host = parts[1]
-        guard !host.isEmpty, !host.contains(where: { "/?#@".contains($0) }), Names.isVisibleASCII(text) else {
+        guard !host.isEmpty, !host.contains(where: { "/?#@".contains($0) }), NameSyntax.isVisibleASCII(text) else {
             field.failExpecting(expected, remedy: "an origin has no path")
             return nil
         }
@@ -59,11 +59,11 @@ extension Route.CrossOrigin {
     }
 }
 
-extension Field {
+extension ConfigurationValue {
     /// Parses a method or header name.
     fileprivate func fieldToken() -> String? {
         guard let text = text(expecting: "a name") else { return nil }
-        guard Names.isToken(text), !text.contains("*") else {
+        guard NameSyntax.isToken(text), !text.contains("*") else {
             failExpecting("a name of letters, digits and -", remedy: "leave the key out to allow all")
             return nil
         }

@@ -1,7 +1,7 @@
 /// Finds files that one route protects by their path and another route serves under an alias, through `index` or `try`.
-enum FileAliases {
+enum FileAliasChecker {
     /// Warns at each route that serves such a file; `field` is the listener's entry.
-    static func check(_ listener: Listener, _ field: Field) {
+    static func check(_ listener: Listener, _ field: ConfigurationValue) {
         let routes = listener.routes
         guard routes.contains(where: { $0.files != nil }),
             let fields = field.entry("routes")?.list(of: "routes", limit: .max), fields.count == routes.count
@@ -16,7 +16,7 @@ enum FileAliases {
                     }
                     guard let alias else { continue }
                     fields[index].entry("files")?.warn(
-                        "serves \(Shown.line(path)) as \(Shown.line(alias)) without the access control of "
+                        "serves \(DiagnosticText.line(path)) as \(DiagnosticText.line(alias)) without the access control of "
                             + "\(fields[earlier].path); protect both paths"
                     )
                 }

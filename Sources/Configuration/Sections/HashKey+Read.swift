@@ -1,7 +1,7 @@
 // The part of a request by which it is hashed, split between pools, or counted: `hash_key`, `split_key` and `rate_limit.key`.
 
 extension Pool.HashKey {
-    static func read(_ field: Field) -> Self? {
+    static func read(_ field: ConfigurationValue) -> Self? {
         let expected = #"client_ip, path, {header: NAME}, {cookie: NAME} or a template such as "${client_ip} ${host}""#
         switch field.value {
         case .plain("client_ip"), .quoted("client_ip"): return .clientIP
@@ -22,9 +22,9 @@ extension Pool.HashKey {
         }
     }
 
-    private static func readName(_ field: Field) -> String? {
+    private static func readName(_ field: ConfigurationValue) -> String? {
         guard let name = field.text(expecting: "a name") else { return nil }
-        guard Names.isToken(name) else {
+        guard NameSyntax.isToken(name) else {
             field.failExpecting("a name of letters, digits and -")
             return nil
         }
@@ -34,7 +34,7 @@ extension Pool.HashKey {
 
 extension RateLimit {
     /// Warns of a key that clients can leave empty, since requests without a key are not limited.
-    static func checkKey(_ key: Pool.HashKey?, _ field: Field?) {
+    static func checkKey(_ key: Pool.HashKey?, _ field: ConfigurationValue?) {
         guard case .template(let text)? = key, let field else { return }
         let isOptional = Template(text).parts.allSatisfy { part in
             switch part {

@@ -1,7 +1,7 @@
 extension Route.HeaderChanges {
     fileprivate static let nameLimit = 64
 
-    static func read(_ field: Field, for direction: HeaderDirection) -> Self? {
+    static func read(_ field: ConfigurationValue, for direction: HeaderContext) -> Self? {
         guard let section = Section(field, keys: ["set", "add", "remove"]) else { return nil }
         var changes = Self()
         changes.set = section.read("set", default: []) { $0.headerLines(for: direction) }
@@ -30,7 +30,7 @@ extension Route.HeaderChanges {
 }
 
 /// The kind of message whose headers are configured, which determines the reserved names.
-enum HeaderDirection {
+enum HeaderContext {
     case request
     case response
     case answer
@@ -48,8 +48,8 @@ enum HeaderDirection {
 
     /// The error message for an invalid or reserved header name; nil if it may be changed.
     func fault(of name: String) -> String? {
-        guard Names.isToken(name) else {
-            return "\(Shown.text(name)) is not a valid header name; use letters, digits and -"
+        guard NameSyntax.isToken(name) else {
+            return "\(DiagnosticText.text(name)) is not a valid header name; use letters, digits and -"
         }
         let lower = name.lowercased()
         switch (self, lower) {
@@ -67,14 +67,14 @@ enum HeaderDirection {
     }
 }
 
-extension Field {
+extension ConfigurationValue {
     /// The maximum length of a header value in bytes.
     private static let valueLimit = 4_096
     private static let valuesLimit = 16
     private static let linesLimit = 128
 
     /// Parses a mapping of header names to one or more values.
-    func headerLines(for direction: HeaderDirection) -> [Route.HeaderLine]? {
+    func headerLines(for direction: HeaderContext) -> [Route.HeaderLine]? {
         var seen: Set<String> = []
         let lines = named("header names and values", limit: Route.HeaderChanges.nameLimit).flatMap { entry in
             if let fault = direction.fault(of: entry.name) {
@@ -136,7 +136,7 @@ extension Field {
         let template = Template(text)
         guard template.hasValues else { return nil }
         let isHost = template.parts.allSatisfy { part in
-            if case .text(let text) = part { Names.isVisibleASCII(text) && !text.contains("/") } else { true }
+            if case .text(let text) = part { NameSyntax.isVisibleASCII(text) && !text.contains("/") } else { true }
         }
         if !isHost { fail("a host has letters, digits, - and . besides variables; leave scheme and path out") }
         return text

@@ -18,7 +18,7 @@ extension HealthCheck {
     }
 
     /// Parses text, or `{hex: DIGITS}` for binary data.
-    static func readBytes(_ field: Field) -> [UInt8]? {
+    static func readBytes(_ field: ConfigurationValue) -> [UInt8]? {
         let bytes: [UInt8]?
         if case .mapping = field.value {
             bytes = Section(field, keys: ["hex"])?.required("hex", "such as \"0a 1b\"").flatMap(readHex)
@@ -33,7 +33,7 @@ extension HealthCheck {
         return bytes
     }
 
-    private static func readHex(_ field: Field) -> [UInt8]? {
+    private static func readHex(_ field: ConfigurationValue) -> [UInt8]? {
         let expected = "pairs of hexadecimal digits such as \"0a 1b\""
         guard let text = field.text(expecting: expected) else { return nil }
         let digits = text.utf8.filter { $0 != UInt8(ascii: " ") }.map { Character(UnicodeScalar($0)).hexDigitValue }

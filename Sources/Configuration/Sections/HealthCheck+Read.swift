@@ -1,7 +1,7 @@
 extension HealthCheck {
     private static let thresholdRange = 1...100
 
-    static func read(_ field: Field) -> Self? {
+    static func read(_ field: ConfigurationValue) -> Self? {
         let httpKeys = ["method", "path", "host", "headers", "expected_statuses"]
         let times = ["interval", "timeout", "healthy_threshold", "unhealthy_threshold"]
         let keys = ["type"] + httpKeys + ["service", "send", "expect"] + ["port"] + times
@@ -36,10 +36,10 @@ extension HealthCheck {
     }
 
     /// Parses a gRPC service name.
-    private static func readService(_ field: Field) -> String? {
+    private static func readService(_ field: ConfigurationValue) -> String? {
         let expected = "a service such as shop.Orders"
         guard let service = field.text(expecting: expected) else { return nil }
-        guard Names.isVisibleASCII(service), service.utf8.count <= 256 else {
+        guard NameSyntax.isVisibleASCII(service), service.utf8.count <= 256 else {
             field.failExpecting(expected)
             return nil
         }

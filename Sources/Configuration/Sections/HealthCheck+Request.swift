@@ -21,10 +21,10 @@ extension HealthCheck {
         return request
     }
 
-    private static func readMethod(_ field: Field) -> String? {
+    private static func readMethod(_ field: ConfigurationValue) -> String? {
         let expected = "a method such as GET or HEAD"
         guard let method = field.text(expecting: expected) else { return nil }
-        guard Names.isToken(method), method.utf8.count <= 32, method != "CONNECT" else {
+        guard NameSyntax.isToken(method), method.utf8.count <= 32, method != "CONNECT" else {
             field.failExpecting(expected)
             return nil
         }
@@ -36,7 +36,7 @@ extension HealthCheck {
     }
 
     /// Text, or a mapping with one of `hex` and `regex`.
-    private static func readContent(_ field: Field) -> Content? {
+    private static func readContent(_ field: ConfigurationValue) -> Content? {
         guard case .mapping(let entries) = field.value else { return readBytes(field).map(Content.bytes) }
         guard let section = Section(field, keys: ["hex", "regex"]) else { return nil }
         guard entries.count == 1 else {
@@ -47,10 +47,10 @@ extension HealthCheck {
         return expression.expression().map(Content.regex)
     }
 
-    private static func readPath(_ field: Field) -> String? {
+    private static func readPath(_ field: ConfigurationValue) -> String? {
         let expected = "a path such as /health"
         guard let path = field.text(expecting: expected) else { return nil }
-        guard path.hasPrefix("/"), Names.isVisibleASCII(path), !path.contains("#") else {
+        guard path.hasPrefix("/"), NameSyntax.isVisibleASCII(path), !path.contains("#") else {
             field.failExpecting(expected, remedy: "it begins with / and has no spaces and no #")
             return nil
         }
@@ -58,10 +58,10 @@ extension HealthCheck {
     }
 
     /// Parses a Host header value, with an optional port.
-    private static func readHost(_ field: Field) -> String? {
+    private static func readHost(_ field: ConfigurationValue) -> String? {
         let expected = "a host such as app.example or app.example:8000"
         guard let host = field.text(expecting: expected) else { return nil }
-        if Names.isDomain(host) || (try? Endpoint(host, for: .connecting)).map(\.isNetwork) == true {
+        if NameSyntax.isDomain(host) || (try? Endpoint(host, for: .connecting)).map(\.isNetwork) == true {
             return host
         }
         if host.hasPrefix("["), host.hasSuffix("]"), ScopedAddress(v6: host.dropFirst().dropLast()) != nil {
@@ -71,7 +71,7 @@ extension HealthCheck {
         return nil
     }
 
-    static func readStatuses(_ field: Field, in range: ClosedRange<Int> = statusRange) -> ClosedRange<Int>? {
+    static func readStatuses(_ field: ConfigurationValue, in range: ClosedRange<Int> = statusRange) -> ClosedRange<Int>? {
         if let number = field.value.scalar.flatMap(Quantity.integer), range.contains(number) { return number...number }
         if let text = field.value.scalar {
             let parts = text.split(separator: "-", omittingEmptySubsequences: false)

@@ -1,5 +1,5 @@
 /// Finds route conditions on identity headers, which are set only after routing.
-struct IdentityConditions {
+struct IdentityConditionChecker {
     private let maps: [String: ValueMap]
 
     init(_ maps: [ValueMap]) {
@@ -7,7 +7,7 @@ struct IdentityConditions {
     }
 
     /// Warns of each condition with the same result for all requests; `field` is the listener's entry.
-    func check(_ listener: Listener, _ field: Field) {
+    func check(_ listener: Listener, _ field: ConfigurationValue) {
         let hidden = Set(listener.routes.hiddenHeaders)
         guard !hidden.isEmpty, let list = field.entry("routes") else { return }
         let fields = list.list(of: "routes", limit: .max)

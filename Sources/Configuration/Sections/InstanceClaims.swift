@@ -1,12 +1,12 @@
 /// Detects port conflicts between the instances on one host.
 ///
 /// The cluster, admin and metrics ports increase by one per instance; all others are fixed.
-struct InstanceClaims {
+struct InstancePortChecker {
     private struct Claim {
         var key: String
         var endpoint: Endpoint
         /// The configured value; nil for a default address.
-        var field: Field?
+        var field: ConfigurationValue?
         /// Whether the port increases with the instance number.
         var isMoving = false
         /// Whether instances can share the port, as with systemd sockets and UDP.
@@ -18,7 +18,7 @@ struct InstanceClaims {
 
         func meets(_ other: Self) -> Bool {
             (self.isUDP == other.isUDP || self.isBoth || other.isBoth)
-                && AddressClaims.Reach(self.endpoint).meets(AddressClaims.Reach(other.endpoint))
+                && AddressConflictChecker.BindScope(self.endpoint).meets(AddressConflictChecker.BindScope(other.endpoint))
         }
 
         /// Nil for the file of a Unix socket, and for a port that the kernel chooses.
@@ -26,17 +26,17 @@ struct InstanceClaims {
         var isFile: Bool { if case .unix = self.endpoint { true } else { false } }
     }
 
-    private let host: SharedHost
-    private let root: Field
+    private let host: HostInfo
+    private let root: ConfigurationValue
     private var claims: [Claim] = []
 
     init(
         _ section: Section,
-        listeners: [(listener: Listener, field: Field)],
+        listeners: [(listener: Listener, field: ConfigurationValue)],
         health: Configuration.Health?,
-        operators: [(endpoint: Endpoint, field: Field)],
+        operators: [(endpoint: Endpoint, field: ConfigurationValue)],
         cluster: Endpoint?,
-        host: SharedHost
+        host: HostInfo
     ) {
         self.host = host
         self.root = section.field
@@ -59,7 +59,7 @@ struct InstanceClaims {
             self.claims.append(Claim(key: field.path, endpoint: endpoint, field: field, isMoving: true))
         }
         if let cluster {
-            let field = AddressClaims.written("address", of: section.field("cluster")) ?? section.field("cluster")
+            let field = AddressConflictChecker.written("address", of: section.field("cluster")) ?? section.field("cluster")
             let claim = Claim(key: "cluster.address", endpoint: cluster, field: field, isMoving: true, isBoth: true)
             self.claims.append(claim)
         }
@@ -76,7 +76,7 @@ struct InstanceClaims {
     /// Reports an address that cannot be bound, for example because another program uses it.
     private func checkFree(_ claim: Claim) {
         guard case .ip(let host, let first) = claim.endpoint, first > 0 else { return }
-        let uses: [SharedHost.AddressUse] =
+        let uses: [HostInfo.AddressUse] =
             claim.isPassed ? [.systemd] : claim.isBoth ? [.tcp, .udp] : claim.isUDP ? [.udp] : [.tcp]
         for port in first..<first + (claim.isMoving ? self.host.instances : 1) where port <= 65_535 {
             let address = Endpoint.ip(host, port: port)
@@ -116,7 +116,7 @@ struct InstanceClaims {
         self.tell("instance \(self.host.instances) would have port \(last); choose a lower one", at: claim.field)
     }
 
-    private func tell(_ message: String, at field: Field?) {
+    private func tell(_ message: String, at field: ConfigurationValue?) {
         if self.host.isFound { field?.warn(message) } else { field?.fail(message) }
     }
 
@@ -125,12 +125,12 @@ struct InstanceClaims {
         or address: Endpoint?,
         isUDP: Bool,
         isBoth: Bool = false,
-        of field: Field
+        of field: ConfigurationValue
     ) {
         // Fall back to the address if this host lacks the socket.
         let held = socket.flatMap { self.host.isFound && self.host.sockets[$0] == nil ? nil : $0 }
         guard let socket = held ?? (isUDP ? nil : self.host.socket(at: address)) else {
-            guard let address, let written = AddressClaims.written("address", of: field) else { return }
+            guard let address, let written = AddressConflictChecker.written("address", of: field) else { return }
             self.claims.append(
                 Claim(
                     key: written.path,
@@ -144,7 +144,7 @@ struct InstanceClaims {
             return
         }
         // The address of a listener with a `socket` is for runs without systemd, where there is one instance.
-        let key = AddressClaims.written("socket", of: field) ?? AddressClaims.written("address", of: field)
+        let key = AddressConflictChecker.written("socket", of: field) ?? AddressConflictChecker.written("address", of: field)
         guard !isUDP, let written = key else { return }
         for endpoint in self.host.sockets[socket] ?? [] {
             self.claims.append(

@@ -1,6 +1,6 @@
 // Templates used as lookup, hash or rate limit keys.
 
-extension Field {
+extension ConfigurationValue {
     /// The maximum number of variables per template, since each may expand to a long request value.
     private static let templateValueLimit = 64
 
@@ -22,7 +22,7 @@ extension Field {
     func checkNames(in template: Template) {
         for name in template.unknownNames {
             let hint = report.hint(for: name, among: Template.names.map(\.name), otherwise: Template.nameRule)
-            fail("\(Shown.text("${\(name)}")) is not a known variable\(hint)")
+            fail("\(DiagnosticText.text("${\(name)}")) is not a known variable\(hint)")
         }
         checkMaps(in: template)
         let count = template.parts.count { if case .text = $0 { false } else { true } }
@@ -41,24 +41,24 @@ extension Field {
     /// Suggests a fix for a variable written without `${}` or in another proxy's syntax.
     func remedyForName(_ text: String) -> String? {
         if Template("${\(text)}").hasValues { return #"write "${\#(text)}""# }
-        let foreign = ForeignVariables.found(in: text, hasGroups: false).first
-        return foreign.map { "write ${\($0.name)} for \(Shown.line($0.written))" }
+        let foreign = VariableSynonyms.found(in: text, hasGroups: false).first
+        return foreign.map { "write ${\($0.name)} for \(DiagnosticText.line($0.written))" }
     }
 }
 
-extension Field {
+extension ConfigurationValue {
     /// Reports mapping keys that are not defined maps.
     func checkMapNames() {
         guard case .mapping(let entries) = value else { return }
         for entry in entries where !report.maps.contains(entry.key) {
             let message = noMap(entry.key)
-            report.add(message, path: Shown.path(path, key: entry.key), at: entry.keyLocation)
+            report.add(message, path: DiagnosticText.path(path, key: entry.key), at: entry.keyLocation)
         }
     }
 
     fileprivate func noMap(_ name: String) -> String {
-        let start = "no map is named \(Shown.text(name))"
+        let start = "no map is named \(DiagnosticText.text(name))"
         if report.maps.isEmpty { return start + "; add it to maps" }
-        return start + report.hint(for: name, among: report.maps, otherwise: "maps are \(Shown.choice(report.maps))")
+        return start + report.hint(for: name, among: report.maps, otherwise: "maps are \(DiagnosticText.choice(report.maps))")
     }
 }

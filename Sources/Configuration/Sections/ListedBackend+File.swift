@@ -1,4 +1,4 @@
-extension ListedBackend {
+extension BackendListEntry {
     /// Parses a backend list file, with entries as in `backends` or groups as in Prometheus `file_sd`.
     ///
     /// - Parameters:
@@ -13,16 +13,16 @@ extension ListedBackend {
         sizeMax: Int = Configuration.fileSizeLimit
     ) throws(ConfigurationErrors) -> [Self] {
         if bytes.count <= sizeMax, let list = lines(of: bytes) { return list }
-        let report = FaultReport(file: file)
+        let report = ValidationReport(file: file)
         let source = report.addSource(named: file)
         let list = tree(of: bytes, sizeMax: sizeMax, source: source, report: report).map { tree in
-            readList(Field(value: tree.value, location: tree.location, path: "", report: report))
+            readList(ConfigurationValue(value: tree.value, location: tree.location, path: "", report: report))
         }
         if let errors = report.finish() { throw errors }
         return list ?? []
     }
 
-    private static func tree(of bytes: [UInt8], sizeMax: Int, source: Int, report: FaultReport) -> Tree? {
+    private static func tree(of bytes: [UInt8], sizeMax: Int, source: Int, report: ValidationReport) -> ConfigurationTree? {
         guard bytes.count <= sizeMax else {
             report.add("must be at most \(sizeMax >> 20) MiB; split it into several lists")
             return nil
@@ -38,7 +38,7 @@ extension ListedBackend {
         }
     }
 
-    private static func readList(_ field: Field) -> [Self] {
+    private static func readList(_ field: ConfigurationValue) -> [Self] {
         let sample = "a list of backends, such as [\"10.0.1.10:8000\"]"
         switch field.value {
         case .list(let elements) where elements.isEmpty:
@@ -60,7 +60,7 @@ extension ListedBackend {
         return []
     }
 
-    private static func readElement(_ field: Field) -> [Self] {
+    private static func readElement(_ field: ConfigurationValue) -> [Self] {
         guard case .mapping(let entries) = field.value, entries.contains(where: { $0.key == "targets" }) else {
             return read(field).map { [$0] } ?? []
         }

@@ -1,4 +1,4 @@
-extension ListedBackend {
+extension BackendListEntry {
     /// The fast path for generated files with only lines such as `- 10.0.1.10:8000`.
     ///
     /// It gives the same result as the YAML parser, twenty times faster.

@@ -1,4 +1,4 @@
-extension ListedBackend {
+extension BackendListEntry {
     /// Serializes a list so that ``list(bytes:file:maxSize:)`` parses it back unchanged.
     package static func text(of list: [Self]) -> [UInt8] {
         var text = ""

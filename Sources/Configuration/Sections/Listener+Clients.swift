@@ -7,21 +7,21 @@ extension Listener {
         via = section.readOptional("via") { $0.viaName() }
         trustedProxies = section.field("trusted_proxies")?.addressRanges() ?? []
         guard let fields = section.field("trusted_headers") else { return }
-        let names = TrustedField.allCases.map(\.rawValue)
+        let names = TrustedHeader.allCases.map(\.rawValue)
         trustedFields = fields.list(of: "header names", limit: names.count)
-            .compactMap { $0.choice(of: names).flatMap(TrustedField.init) }
+            .compactMap { $0.choice(of: names).flatMap(TrustedHeader.init) }
         if trustedProxies.isEmpty {
             fields.fail("has no effect without trusted_proxies, since only their headers are trusted; add them")
         }
     }
 }
 
-extension Field {
+extension ConfigurationValue {
     /// A name for Via: a token, or a host with a port if it has one (RFC 9110, 7.6.3).
     fileprivate func viaName() -> String? {
         let expected = "a name for this node, such as apus"
         guard let text = text(expecting: expected) else { return nil }
-        guard text.utf8.count <= 128, Names.isToken(text.filter { !":[]".contains($0) }) else {
+        guard text.utf8.count <= 128, NameSyntax.isToken(text.filter { !":[]".contains($0) }) else {
             failExpecting(expected, remedy: "use letters, digits, - and .")
             return nil
         }

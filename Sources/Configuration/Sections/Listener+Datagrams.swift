@@ -8,7 +8,7 @@ extension Listener {
     static func readDatagrams(_ name: String, _ section: Section, pools: PoolNames) -> Listener? {
         let none =
             ["limits", "tls", "http2", "http3", "upgrades", "traces", "max_connections", "max_requests"] + clientKeys
-            + Answers.keys + AccessKeys.names
+            + ResponseSettings.keys + AccessSettings.names
         for key in none {
             section.field(key)?.fail("is not supported with protocol: udp; remove it")
         }
@@ -65,7 +65,7 @@ extension Listener {
     }
 
     /// Returns the index of the named pool, and reports settings that UDP does not support.
-    private static func readPool(_ field: Field, pools: PoolNames) -> Int? {
+    private static func readPool(_ field: ConfigurationValue, pools: PoolNames) -> Int? {
         guard let index = pools.index(field) else { return nil }
         guard pools.pools.indices.contains(index) else { return index }
         let pool = pools.pools[index]
@@ -91,7 +91,7 @@ extension Listener.Sessions {
     private static let limitRange = 1...1_000_000
     private static let responsesRange = 0...100
 
-    static func read(_ field: Field) -> Self? {
+    static func read(_ field: ConfigurationValue) -> Self? {
         guard let section = Section(field, keys: ["limit", "responses"]) else { return nil }
         return Self(
             limit: section.read("limit", default: defaults.limit) { $0.integer(in: limitRange) },
@@ -109,7 +109,7 @@ extension Listener.Sessions {
 
 extension Listener.Timeouts {
     /// Parses the timeouts of a UDP listener.
-    fileprivate static func readDatagrams(_ field: Field) -> Self? {
+    fileprivate static func readDatagrams(_ field: ConfigurationValue) -> Self? {
         guard let section = Section(field, keys: ["idle"]) else { return nil }
         var timeouts = defaults
         timeouts.idle = section.read("idle", default: timeouts.idle) { $0.duration(in: .timeouts) }

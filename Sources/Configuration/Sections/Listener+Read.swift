@@ -3,9 +3,9 @@ extension Listener {
     static let routeLimit = 4_096
 
     /// Reads an entry of `listeners`; nil when it has no usable address.
-    static func read(_ entry: NamedField, pools: PoolNames) -> Listener? {
-        if !Names.isName(entry.name) {
-            entry.failName("a listener's name must be \(Names.nameRule)")
+    static func read(_ entry: NamedConfigurationValue, pools: PoolNames) -> Listener? {
+        if !NameSyntax.isName(entry.name) {
+            entry.failName("a listener's name must be \(NameSyntax.nameRule)")
         }
         let keys =
             [
@@ -13,7 +13,7 @@ extension Listener {
                 "upgrades",
                 "sessions", "traces", "accept_from", "ban",
             ]
-            + clientKeys + limitKeys + Answers.keys + AccessKeys.names
+            + clientKeys + limitKeys + ResponseSettings.keys + AccessSettings.names
         guard let section = Section(entry.field, keys: keys) else { return nil }
         let kind = section.readOptional("protocol") { $0.choice(of: ["http", "tcp", "udp"]) }
         if kind != "udp" { Sessions.refuse(section) }
@@ -30,8 +30,8 @@ extension Listener {
         return listener
     }
 
-    private static func readHTTP(_ entry: NamedField, _ section: Section, pools: PoolNames) -> Listener? {
-        let access = AccessKeys(section, pools: pools)
+    private static func readHTTP(_ entry: NamedConfigurationValue, _ section: Section, pools: PoolNames) -> Listener? {
+        let access = AccessSettings(section, pools: pools)
         let sources = entry.field.report.openListeners[entry.name] ?? []
         let routes = readRoutes(section, pools: pools, access: access, isOpen: !sources.isEmpty)
         let limits = section.read("limits", default: .defaults, Limits.read)
@@ -60,7 +60,7 @@ extension Listener {
         listener.readLimits(section)
         listener.readTraces(section.field("traces"))
         listener.checkSecrecy(section)
-        listener.answers = Answers.read(section)
+        listener.answers = ResponseSettings.read(section)
         listener.crossOrigin = access.crossOrigin
         listener.access = access
         return socket != nil || endpoint != nil ? listener : nil
@@ -93,7 +93,7 @@ extension Listener {
     private static func readRoutes(
         _ section: Section,
         pools: PoolNames,
-        access: AccessKeys,
+        access: AccessSettings,
         isOpen: Bool
     ) -> [Route] {
         switch (section.field("pool"), section.field("routes")) {
@@ -113,7 +113,7 @@ extension Listener {
         }
     }
 
-    private static func readRoutes(_ list: Field, pools: PoolNames, access: AccessKeys) -> [Route] {
+    private static func readRoutes(_ list: ConfigurationValue, pools: PoolNames, access: AccessSettings) -> [Route] {
         var routes: [Route] = []
         var catchAll: String?
         for field in list.list(of: "routes", limit: routeLimit) {
@@ -136,7 +136,7 @@ extension Section {
         let socket = readOptional("socket") { (field) -> String? in
             let expected = "the FileDescriptorName= of a socket unit, such as http"
             guard let name = field.text(expecting: expected) else { return nil }
-            guard Names.isName(name) else {
+            guard NameSyntax.isName(name) else {
                 field.failExpecting(expected)
                 return nil
             }
@@ -148,7 +148,7 @@ extension Section {
 }
 
 extension Listener.Limits {
-    static func read(_ field: Field) -> Self? {
+    static func read(_ field: ConfigurationValue) -> Self? {
         let keys = ["header_size", "header_count", "body_size", "concurrent_streams", "min_rate"]
         guard let section = Section(field, keys: keys) else { return nil }
         let standard = defaults
@@ -167,7 +167,7 @@ extension Listener.Limits {
 }
 
 extension Listener.Timeouts {
-    static func read(_ field: Field) -> Self? {
+    static func read(_ field: ConfigurationValue) -> Self? {
         guard let section = Section(field, keys: ["head", "body", "idle"]) else { return nil }
         return Self(
             head: section.read("head", default: defaults.head) { $0.duration(in: .timeouts) },

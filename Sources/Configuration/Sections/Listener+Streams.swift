@@ -10,7 +10,7 @@ extension Listener {
             "limits", "trusted_proxies", "trusted_headers", "via", "http2", "http3", "upgrades", "max_requests",
             "traces",
         ]
-        for key in others + Answers.keys + AccessKeys.names {
+        for key in others + ResponseSettings.keys + AccessSettings.names {
             section.field(key)?.fail("applies only to listeners with protocol: http; remove it")
         }
         let routes = readStreamRoutes(section, pools: pools)
@@ -68,7 +68,7 @@ extension StreamRoute {
     private static let conditionLimit = 256
 
     /// Reads an element of `routes`, and whether it was meant to match everything.
-    static func read(_ field: Field, pools: PoolNames) -> (route: Self, isCatchAll: Bool)? {
+    static func read(_ field: ConfigurationValue, pools: PoolNames) -> (route: Self, isCatchAll: Bool)? {
         guard let section = Section(field, keys: ["match", "pool"]),
             let pool = section.required("pool", "the route's target")
         else { return nil }
@@ -89,10 +89,10 @@ extension StreamRoute {
     }
 
     /// RFC 7301 section 3.1: 1 to 255 bytes.
-    static func readProtocol(_ field: Field) -> String? {
+    static func readProtocol(_ field: ConfigurationValue) -> String? {
         let expected = "a protocol such as h2 or http/1.1"
         guard let text = field.text(expecting: expected) else { return nil }
-        guard (1...255).contains(text.utf8.count), Names.isVisibleASCII(text) else {
+        guard (1...255).contains(text.utf8.count), NameSyntax.isVisibleASCII(text) else {
             field.failExpecting(expected)
             return nil
         }
@@ -102,7 +102,7 @@ extension StreamRoute {
 
 extension Listener.Timeouts {
     /// Parses the timeouts of a TCP listener.
-    fileprivate static func readStreams(_ field: Field) -> Self? {
+    fileprivate static func readStreams(_ field: ConfigurationValue) -> Self? {
         guard let section = Section(field, keys: ["head", "idle"]) else { return nil }
         var timeouts = streams
         timeouts.head = section.read("head", default: timeouts.head) { $0.duration(in: .timeouts) }

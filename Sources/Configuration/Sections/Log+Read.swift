@@ -1,5 +1,5 @@
 extension Configuration.Log {
-    static func read(_ field: Field) -> Self? {
+    static func read(_ field: ConfigurationValue) -> Self? {
         guard let section = Section(field, keys: ["level", "access", "syslog", "max_message_size"]) else { return nil }
         var log = defaults
         log.level = section.read("level", default: defaults.level) { field in
@@ -13,7 +13,7 @@ extension Configuration.Log {
     }
 
     /// Parses `access`: a destination, or a mapping with destination and format.
-    private mutating func readAccess(_ field: Field) {
+    private mutating func readAccess(_ field: ConfigurationValue) {
         guard case .mapping = field.value else {
             access = AccessDestination.read(field) ?? Self.defaults.access
             return
@@ -27,7 +27,7 @@ extension Configuration.Log {
 }
 
 extension Configuration.Log.AccessDestination {
-    static func read(_ field: Field) -> Self? {
+    static func read(_ field: ConfigurationValue) -> Self? {
         let expected = "off, stdout, syslog or the absolute path of a file"
         switch field.text(expecting: expected) {
         case nil: return nil
@@ -35,7 +35,7 @@ extension Configuration.Log.AccessDestination {
         case "stdout": return .stdout
         // The address comes from the `syslog` section.
         case "syslog": return .syslog(Configuration.Syslog())
-        case .some(let path) where path.hasPrefix("/") && !path.hasSuffix("/") && Names.isPrintable(path):
+        case .some(let path) where path.hasPrefix("/") && !path.hasSuffix("/") && NameSyntax.isPrintable(path):
             return .file(path)
         default:
             field.failExpecting(expected)
@@ -55,7 +55,7 @@ extension Configuration.Log.AccessFormat {
     /// The maximum number of variables per template, since each may expand to a long request value.
     private static let valueLimit = 64
 
-    static func read(_ field: Field) -> Self? {
+    static func read(_ field: ConfigurationValue) -> Self? {
         let expected = "json, combined or a template such as ${client_ip} ${status}"
         guard var text = field.text(expecting: expected) else { return nil }
         // A block scalar of YAML ends with a line feed.
@@ -65,9 +65,9 @@ extension Configuration.Log.AccessFormat {
         case "combined": return combined
         default: break
         }
-        let foreign = ForeignLogVariables.found(in: text)
+        let foreign = NginxLogVariables.found(in: text)
         guard text.contains("${") else {
-            let near = NearestName.of(text, among: ["json", "combined"]).map { "did you mean \(Shown.text($0))?" }
+            let near = NameSuggestion.of(text, among: ["json", "combined"]).map { "did you mean \(DiagnosticText.text($0))?" }
             field.failExpecting(expected, remedy: foreign.first.map(Self.hint) ?? near)
             return nil
         }
@@ -76,22 +76,22 @@ extension Configuration.Log.AccessFormat {
             return nil
         }
         for variable in foreign {
-            field.warn("\(Shown.text(variable.written)) is taken literally; \(Self.hint(variable))")
+            field.warn("\(DiagnosticText.text(variable.written)) is taken literally; \(Self.hint(variable))")
         }
         let template = Template(text, isForLog: true)
         return isValid(template, at: field) ? .template(template) : nil
     }
 
     private static func hint(_ variable: (written: String, name: String)) -> String {
-        "write ${\(variable.name)} for \(Shown.line(variable.written))"
+        "write ${\(variable.name)} for \(DiagnosticText.line(variable.written))"
     }
 
-    private static func isValid(_ template: Template, at field: Field) -> Bool {
-        let names = Template.LogValue.allCases.map(\.rawValue) + Template.names.map(\.name)
+    private static func isValid(_ template: Template, at field: ConfigurationValue) -> Bool {
+        let names = Template.LogVariable.allCases.map(\.rawValue) + Template.names.map(\.name)
         for name in template.unknownNames {
-            let near = NearestName.of(name, among: names).map { "did you mean \(Shown.text($0))?" }
+            let near = NameSuggestion.of(name, among: names).map { "did you mean \(DiagnosticText.text($0))?" }
             let all = (names + ["header:NAME", "cookie:NAME", "query:NAME", "map:NAME"]).joined(separator: ", ")
-            field.fail("\(Shown.text("${\(name)}")) is not a known variable; \(near ?? "variables are \(all)")")
+            field.fail("\(DiagnosticText.text("${\(name)}")) is not a known variable; \(near ?? "variables are \(all)")")
         }
         field.checkMaps(in: template)
         for case .value(.group(let group), _) in template.parts {
@@ -104,7 +104,7 @@ extension Configuration.Log.AccessFormat {
 }
 
 /// Maps nginx `log_format` variables to their Apus equivalents.
-private enum ForeignLogVariables {
+private enum NginxLogVariables {
     private static let names = [
         "status": "status", "request": "request", "request_method": "method", "request_uri": "target",
         "server_protocol": "protocol", "time_local": "time_clf", "time_iso8601": "time", "request_time": "total_s",
@@ -118,7 +118,7 @@ private enum ForeignLogVariables {
         let own = text.matches(of: #/\$([a-z0-9_]+)/#).compactMap { match -> (String, String)? in
             names[String(match.output.1)].map { (String(match.output.0), $0) }
         }
-        let others = ForeignVariables.found(in: text, hasGroups: false)
+        let others = VariableSynonyms.found(in: text, hasGroups: false)
         return own + others.filter { other in !own.contains { $0.0 == other.written } }
     }
 }

@@ -2,7 +2,7 @@ extension Configuration.NodeSettings {
     /// The allowed number of event loops.
     private static let threadsRange = 1...256
 
-    static func read(_ field: Field) -> Self? {
+    static func read(_ field: ConfigurationValue) -> Self? {
         let keys = ["name", "host", "zone", "threads", "state_directory"] + limitKeys
         guard let section = Section(field, keys: keys) else { return nil }
         var node = Self(
@@ -25,10 +25,10 @@ extension Configuration.NodeSettings {
         return node
     }
 
-    private static func readHost(_ field: Field) -> String? {
+    private static func readHost(_ field: ConfigurationValue) -> String? {
         let expected = "a host name"
         guard let host = field.text(expecting: expected) else { return nil }
-        guard Names.isDomain(host) else {
+        guard NameSyntax.isDomain(host) else {
             field.failExpecting(expected)
             return nil
         }
@@ -37,7 +37,7 @@ extension Configuration.NodeSettings {
 }
 
 extension Configuration.Drain {
-    static func read(_ field: Field) -> Self? {
+    static func read(_ field: ConfigurationValue) -> Self? {
         guard let section = Section(field, keys: ["notice", "deadline"]) else { return nil }
         let range = Duration.zero...Duration.seconds(24 * 3_600)
         return Self(

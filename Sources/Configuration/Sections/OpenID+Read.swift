@@ -1,16 +1,16 @@
-extension Route.OpenID {
+extension Route.OIDC {
     private static let clientKeys = [
         "issuer", "client_id", "client_secret", "ca", "scopes", "path", "session", "post_logout_url",
     ]
 
     /// `outer` is the listener's settings; a route without its own client inherits them and may override the rules.
-    static func read(_ field: Field, within outer: Self?) -> Self? {
+    static func read(_ field: ConfigurationValue, within outer: Self?) -> Self? {
         guard let section = Section(field, keys: clientKeys + ["allow", "groups_claim", "claim_headers"]) else {
             return nil
         }
         let hasOwnClient = outer == nil || clientKeys.contains { section.field($0) != nil }
         var signIn = hasOwnClient ? readClient(section).map { Self(client: $0) } : outer
-        let allowed = section.field("allow")?.list(of: "conditions", limit: 64).compactMap(Allowed.read)
+        let allowed = section.field("allow")?.list(of: "conditions", limit: 64).compactMap(AllowRule.read)
         let groupsClaim = section.readOptional("groups_claim") {
             $0.text(expecting: "the name of a claim, such as groups")
         }
@@ -53,7 +53,7 @@ extension Route.OpenID {
         return issuer == nil || id == nil ? nil : client
     }
 
-    private static func readIssuer(_ field: Field) -> String? {
+    private static func readIssuer(_ field: ConfigurationValue) -> String? {
         guard let url = field.webURL(expecting: "the URL of a provider, such as https://login.example.com") else {
             return nil
         }
@@ -66,7 +66,7 @@ extension Route.OpenID {
     }
 
     /// Reports conflicts between the listeners' OIDC settings and the rest of the file.
-    static func check(_ listeners: [(listener: Listener, field: Field)], cluster: Configuration.Cluster?) {
+    static func check(_ listeners: [(listener: Listener, field: ConfigurationValue)], cluster: Configuration.Cluster?) {
         for (listener, field) in listeners where listener.hasOpenID {
             if cluster?.security == .insecure {
                 field.fail("openid needs a cluster with a key, which seals its cookies; set cluster.key_file")
@@ -99,20 +99,20 @@ extension Route.OpenID {
     }
 }
 
-extension Route.OpenID.Allowed {
-    fileprivate static func read(_ field: Field) -> Self? {
+extension Route.OIDC.AllowRule {
+    fileprivate static func read(_ field: ConfigurationValue) -> Self? {
         guard let section = Section(field, keys: ["groups", "domains", "emails", "claims"]) else { return nil }
         if field.names == [] { field.fail("would allow every user; name groups, domains, emails or claims") }
-        func texts(_ field: Field?, _ what: String) -> [String] {
+        func texts(_ field: ConfigurationValue?, _ what: String) -> [String] {
             field?.list(of: what, limit: 1_024).compactMap { $0.text() } ?? []
         }
         var allowed = Self()
         allowed.groups = texts(section.field("groups"), "groups")
         allowed.emails = texts(section.field("emails"), "email addresses").map { $0.lowercased() }
         allowed.domains = texts(section.field("domains"), "domains").map { $0.lowercased() }
-        if let wrong = allowed.domains.first(where: { !Names.isDomain($0) }) {
+        if let wrong = allowed.domains.first(where: { !NameSyntax.isDomain($0) }) {
             section.field("domains")?.fail(
-                "\(Shown.text(wrong)) is not a valid domain; write what follows the @, such as example.com"
+                "\(DiagnosticText.text(wrong)) is not a valid domain; write what follows the @, such as example.com"
             )
         }
         for claim in section.field("claims")?.named("claims, each with its values", limit: 64) ?? [] {

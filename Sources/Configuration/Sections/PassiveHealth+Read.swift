@@ -1,6 +1,6 @@
 extension PassiveHealth {
     /// Reads `passive_health`; nil for `off`.
-    static func read(_ field: Field) -> Self? {
+    static func read(_ field: ConfigurationValue) -> Self? {
         if field.isOff { return nil }
         let keys = [
             "consecutive_failures", "statuses", "window", "base_ejection", "max_ejection", "max_ejected_percent",
@@ -32,7 +32,7 @@ extension PassiveHealth {
     }
 
     /// Statuses and ranges of them; none for `off`.
-    private static func readStatuses(_ field: Field) -> [ClosedRange<Int>] {
+    private static func readStatuses(_ field: ConfigurationValue) -> [ClosedRange<Int>] {
         if field.isOff { return [] }
         return field.list(of: "statuses", limit: 100)
             .compactMap { HealthCheck.readStatuses($0, in: 500...599) }

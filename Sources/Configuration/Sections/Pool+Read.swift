@@ -9,9 +9,9 @@ extension Pool {
     /// Parses an entry of `pools`, returning a named pool even if it has errors.
     ///
     /// `scope` is the name suffix of a fragment's pool; `list` names a supplied list that replaces `backends`.
-    static func read(_ entry: NamedField, of scope: String? = nil, supplied list: String? = nil) -> Pool {
-        if !Names.isName(entry.name) {
-            entry.failName("a pool's name must be \(Names.nameRule)")
+    static func read(_ entry: NamedConfigurationValue, of scope: String? = nil, supplied list: String? = nil) -> Pool {
+        if !NameSyntax.isName(entry.name) {
+            entry.failName("a pool's name must be \(NameSyntax.nameRule)")
         }
         let later = ["zone"]
         var pool = Pool(name: entry.name + (scope.map { "@" + $0 } ?? ""))
@@ -29,7 +29,7 @@ extension Pool {
         pool.readBackends(section, supplied: list)
         pool.healthCheck = section.readOptional("health_check", HealthCheck.read)
         if pool.healthCheck?.port != nil, let local = pool.backends.first(where: \.isUnixSocket) {
-            section.field("health_check")?.fail("\(Shown.text(local.name)) is a Unix socket; remove port")
+            section.field("health_check")?.fail("\(DiagnosticText.text(local.name)) is a Unix socket; remove port")
         }
         pool.passiveHealth = section.field("passive_health").map(PassiveHealth.read) ?? .defaults
         pool.keepalive = section.read("keepalive", default: pool.keepalive) { $0.integer(in: keepaliveRange) }
@@ -40,7 +40,7 @@ extension Pool {
         pool.panicThreshold = section.readOptional("panic_threshold", readPanicThreshold)
         // A cookie name cannot contain `@`.
         let title = entry.name + (scope.map { "." + $0 } ?? "")
-        pool.sticky = section.readOptional("sticky") { Sticky.read($0, pool: title) }
+        pool.sticky = section.readOptional("sticky") { StickySettings.read($0, pool: title) }
         pool.sendProxy = section.readOptional("send_proxy") { field in
             field.choice(of: SendProxy.allCases.map(\.rawValue)).flatMap(SendProxy.init)
         }
@@ -48,7 +48,7 @@ extension Pool {
         pool.warnOfNamelessCheck(section)
         pool.readProtocol(section)
         pool.maxConnections = section.readOptional("max_connections") { $0.integer(in: Backend.maxConnectionsRange) }
-        pool.retries = section.readOptional("retries", Retries.readPool)
+        pool.retries = section.readOptional("retries", RetrySettings.readPool)
         pool.abortsOnClose = section.read("abort_on_close", default: pool.abortsOnClose) { $0.boolean() }
         pool.buffersRequests = section.read("request_buffering", default: pool.buffersRequests) { $0.boolean() }
         pool.onDown = section.read("on_down", default: pool.onDown) { field in
@@ -93,7 +93,7 @@ extension Pool {
     }
 
     /// A percentage, or `off`.
-    private static func readPanicThreshold(_ field: Field) -> Int? {
+    private static func readPanicThreshold(_ field: ConfigurationValue) -> Int? {
         if field.isOff { return nil }
         guard field.value.scalar.flatMap(Quantity.integer) != nil else {
             field.failExpecting("off or 0 to 100")
@@ -113,14 +113,14 @@ extension Pool.Algorithm {
 extension Pool.SlowStart {
     private static let windowRange = Duration.seconds(1)...Duration.seconds(3_600)
 
-    static func read(_ field: Field) -> Self? {
+    static func read(_ field: ConfigurationValue) -> Self? {
         guard let section = Section(field, keys: ["window"]) else { return nil }
         return Self(window: section.read("window", default: defaults.window) { $0.duration(in: windowRange) })
     }
 }
 
 extension Pool.Timeouts {
-    static func read(_ field: Field) -> Self? {
+    static func read(_ field: ConfigurationValue) -> Self? {
         guard let section = Section(field, keys: ["connect", "response", "idle", "keepalive", "tunnel"]) else {
             return nil
         }
@@ -135,7 +135,7 @@ extension Pool.Timeouts {
 }
 
 extension Pool.Queue {
-    static func read(_ field: Field) -> Self? {
+    static func read(_ field: ConfigurationValue) -> Self? {
         guard let section = Section(field, keys: ["limit", "timeout"]) else { return nil }
         return Self(
             limit: section.read("limit", default: defaults.limit) { $0.integer(in: 0...1_000_000) },

@@ -10,7 +10,7 @@ struct PoolNames {
     /// Whether `pools` could be parsed; if not, unknown names are not reported on top of its error.
     private let areKnown: Bool
 
-    init(_ field: Field?, pools: [Pool]) {
+    init(_ field: ConfigurationValue?, pools: [Pool]) {
         self.pools = pools
         names = pools.map(\.name)
         indices = Dictionary(names.enumerated().map { ($1, $0) }, uniquingKeysWith: { first, _ in first })
@@ -27,12 +27,12 @@ struct PoolNames {
 
     private var list: String {
         if names.isEmpty { return "none" }
-        let list = names.prefix(Self.shownLimit).map(Shown.line).joined(separator: ", ")
+        let list = names.prefix(Self.shownLimit).map(DiagnosticText.line).joined(separator: ", ")
         return names.count > Self.shownLimit ? "\(list), ..." : list
     }
 
     /// The target for a `pool` that contains variables; nil for a plain name.
-    func named(by field: Field) -> Route.Target? {
+    func named(by field: ConfigurationValue) -> Route.Target? {
         guard let text = field.value.scalar, text.contains("${") else { return nil }
         let template = Template(text)
         field.checkNames(in: template)
@@ -45,12 +45,12 @@ struct PoolNames {
     }
 
     /// The index of the named pool; reports an error and returns nil if it does not exist.
-    func index(_ field: Field) -> Int? {
+    func index(_ field: ConfigurationValue) -> Int? {
         guard let name = field.text(expecting: "the name of a pool") else { return nil }
         if let index = indices[name] { return index }
         if areKnown {
             let hint = field.report.hint(for: name, among: names, otherwise: "pools are \(list)")
-            field.fail("no pool is named \(Shown.text(name))\(hint)")
+            field.fail("no pool is named \(DiagnosticText.text(name))\(hint)")
         }
         return nil
     }

@@ -3,10 +3,10 @@ extension Route.QueryChange {
     private static let parameterLimit = 64
 
     /// Parses a replacement query, or a mapping of changes to the client's query.
-    static func read(_ field: Field) -> Self? {
+    static func read(_ field: ConfigurationValue) -> Self? {
         guard case .mapping = field.value else {
             guard let text = field.text(expecting: "a query such as lang=de, or set and remove") else { return nil }
-            guard Names.isVisibleASCII(text) || text.isEmpty, !text.contains("#"), !text.hasPrefix("?") else {
+            guard NameSyntax.isVisibleASCII(text) || text.isEmpty, !text.contains("#"), !text.hasPrefix("?") else {
                 field.failExpecting(
                     "a query such as lang=de&page=1",
                     remedy: "leave the ? out, and percent-encode spaces, # and non-ASCII characters"

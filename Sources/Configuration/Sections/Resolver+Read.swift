@@ -4,7 +4,7 @@ extension Configuration.ResolverSettings {
     /// The maximum number of name servers, which are queried in turn.
     private static let serverLimit = 8
 
-    static func read(_ field: Field) -> Self? {
+    static func read(_ field: ConfigurationValue) -> Self? {
         guard let section = Section(field, keys: ["servers", "interval", "hold", "timeout"]) else { return nil }
         var resolver = Self()
         if let servers = section.field("servers") {
@@ -17,7 +17,7 @@ extension Configuration.ResolverSettings {
     }
 
     /// Parses `min` and `max`, or a single duration for both.
-    private static func readInterval(_ field: Field) -> ClosedRange<Duration>? {
+    private static func readInterval(_ field: ConfigurationValue) -> ClosedRange<Duration>? {
         let range = Duration.milliseconds(100)...(.seconds(86_400))
         guard case .mapping = field.value else { return field.duration(in: range).map { $0...$0 } }
         guard let section = Section(field, keys: ["min", "max"]) else { return nil }
@@ -37,7 +37,7 @@ extension Configuration.ResolverSettings {
 
 extension Configuration.ResolverSettings.Hold {
     /// Parses `empty` and `failed`, or a single duration for both.
-    fileprivate static func read(_ field: Field) -> Self? {
+    fileprivate static func read(_ field: ConfigurationValue) -> Self? {
         let range = Duration.zero...(.seconds(30 * 86_400))
         var hold = Self()
         guard case .mapping = field.value else {
@@ -52,7 +52,7 @@ extension Configuration.ResolverSettings.Hold {
     }
 }
 
-extension Field {
+extension ConfigurationValue {
     /// Parses a name server address; the port defaults to 53.
     func nameServer() -> Endpoint? {
         if let text = value.scalar, ScopedAddress(text) != nil {

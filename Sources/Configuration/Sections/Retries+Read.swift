@@ -1,4 +1,4 @@
-extension Retries {
+extension RetrySettings {
     /// The allowed number of attempts per request.
     private static let attemptsRange = 1...5
     private static let statusRange = 400...599
@@ -6,16 +6,16 @@ extension Retries {
     private static let routeKeys = ["on", "attempts", "per_try_timeout", "hedge", "non_idempotent", "wait"]
 
     /// Reads the `retries` of a pool.
-    static func readPool(_ field: Field) -> Self? {
+    static func readPool(_ field: ConfigurationValue) -> Self? {
         read(field, keys: routeKeys + ["budget", "limit"])
     }
 
     /// Reads the `retries` of a route.
-    static func readRoute(_ field: Field) -> Self? {
+    static func readRoute(_ field: ConfigurationValue) -> Self? {
         read(field, keys: routeKeys)
     }
 
-    private static func read(_ field: Field, keys: [String]) -> Self? {
+    private static func read(_ field: ConfigurationValue, keys: [String]) -> Self? {
         var retries = Self.defaults
         if field.isOff {
             retries.attempts = 1
@@ -40,7 +40,7 @@ extension Retries {
         return retries
     }
 
-    private mutating func readReasons(_ field: Field) {
+    private mutating func readReasons(_ field: ConfigurationValue) {
         onConnectFailure = false
         onReset = false
         for reason in field.list(of: "reasons", limit: 64) {
@@ -59,7 +59,7 @@ extension Retries {
     }
 }
 
-extension Field {
+extension ConfigurationValue {
     /// Parses a percentage such as `20%`; nil for `off`, or after reporting an invalid value.
     func percentage() -> Int? {
         if isOff { return nil }

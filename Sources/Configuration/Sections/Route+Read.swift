@@ -7,8 +7,8 @@ extension Route {
     /// Parses an entry of `routes` and whether it is a catch-all.
     ///
     /// `access` holds the settings inherited from the listener.
-    static func read(_ field: Field, pools: PoolNames, access: AccessKeys) -> (route: Route, isCatchAll: Bool)? {
-        let keys = ["match"] + targetKeys + actionKeys + Answers.keys + AccessKeys.names
+    static func read(_ field: ConfigurationValue, pools: PoolNames, access: AccessSettings) -> (route: Route, isCatchAll: Bool)? {
+        let keys = ["match"] + targetKeys + actionKeys + ResponseSettings.keys + AccessSettings.names
         guard let section = Section(field, keys: keys) else { return nil }
         var match = Match()
         var isCatchAll = true
@@ -27,12 +27,12 @@ extension Route {
         route.readActions(section, pools: pools)
         route.readAnswers(section)
         route.checkTemplates(section)
-        let own = AccessKeys(section, pools: pools, within: access)
+        let own = AccessSettings(section, pools: pools, within: access)
         own.check(section, of: route)
         return (own.applied(to: route), isCatchAll)
     }
 
-    private static func readMatch(_ field: Field) -> Match? {
+    private static func readMatch(_ field: ConfigurationValue) -> Match? {
         let paths = ["path", "path_prefix", "path_regex"]
         let keys = ["host"] + paths + ["methods", "headers", "cookies", "query", "maps", "body", "client"]
         guard let section = Section(field, keys: keys) else { return nil }
@@ -57,7 +57,7 @@ extension Route {
         return match
     }
 
-    private static func unique<Value: Hashable>(_ fields: [Field]?, _ read: (Field) -> Value?) -> [Value] {
+    private static func unique<Value: Hashable>(_ fields: [ConfigurationValue]?, _ read: (ConfigurationValue) -> Value?) -> [Value] {
         var seen: Set<Value> = []
         return (fields ?? []).compactMap { field in
             guard let value = read(field) else { return nil }
@@ -69,10 +69,10 @@ extension Route {
         }
     }
 
-    private static func readMethod(_ field: Field) -> String? {
+    private static func readMethod(_ field: ConfigurationValue) -> String? {
         guard let method = field.text(expecting: "a method such as GET") else { return nil }
-        guard Names.isToken(method) else {
-            field.failExpecting("a method such as GET", remedy: Shown.list(in: method).map { "write a list: \($0)" })
+        guard NameSyntax.isToken(method) else {
+            field.failExpecting("a method such as GET", remedy: DiagnosticText.list(in: method).map { "write a list: \($0)" })
             return nil
         }
         if method.contains("*") { field.warn("* is taken literally; leave methods out to match all of them") }
@@ -84,7 +84,7 @@ extension Route {
         return method
     }
 
-    private static func readNamed(_ field: Field?, what: String, name: (String) -> String?) -> [NamedValue] {
+    private static func readNamed(_ field: ConfigurationValue?, what: String, name: (String) -> String?) -> [NamedValue] {
         var seen: Set<String> = []
         return (field?.named("\(what) names and values", limit: conditionLimit) ?? []).compactMap { entry in
             let value = Value.read(entry.field)
@@ -101,14 +101,14 @@ extension Route {
     }
 
     private static func headerName(_ text: String) -> String? {
-        Names.isToken(text) ? text.lowercased() : nil
+        NameSyntax.isToken(text) ? text.lowercased() : nil
     }
 
     private static func cookieName(_ text: String) -> String? {
-        Names.isToken(text) ? text : nil
+        NameSyntax.isToken(text) ? text : nil
     }
 
     private static func parameterName(_ text: String) -> String? {
-        !text.isEmpty && Names.isPrintable(text) ? text : nil
+        !text.isEmpty && NameSyntax.isPrintable(text) ? text : nil
     }
 }

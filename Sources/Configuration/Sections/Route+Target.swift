@@ -34,7 +34,7 @@ extension Route {
         if let field = section.field("redirect") {
             targets.append(.redirect(Redirect.read(field, match: match) ?? Redirect()))
         }
-        if let field = section.field("respond") { targets.append(.respond(FixedAnswer.read(field) ?? FixedAnswer())) }
+        if let field = section.field("respond") { targets.append(.respond(DirectResponse.read(field) ?? DirectResponse())) }
         if targets.isEmpty {
             guard section.field("files") == nil else { return .respond(missingFile) }
             _ = section.required("pool", "the route's target, unless it has pools, redirect, respond or files")
@@ -42,22 +42,22 @@ extension Route {
         return targets.first ?? .pool(0)
     }
 
-    private static func readShares(_ list: Field, pools: PoolNames) -> [Share] {
+    private static func readShares(_ list: ConfigurationValue, pools: PoolNames) -> [WeightedTarget] {
         var seen: Set<Int> = []
         let fields = list.list(of: "pools with a weight each", limit: splitLimit)
-        let shares = fields.compactMap { field -> Share? in
+        let shares = fields.compactMap { field -> WeightedTarget? in
             guard let section = Section(field, keys: ["pool", "status", "weight"]) else { return nil }
             let weight = section.read("weight", default: 1) { $0.integer(in: 0...1_000_000) }
             if let status = section.field("status") {
                 section.field("pool")?.fail("pool and status exclude each other; keep one")
-                return status.integer(in: 400...599).map { Share(status: $0, weight: weight) }
+                return status.integer(in: 400...599).map { WeightedTarget(status: $0, weight: weight) }
             }
             guard let named = section.required("pool", "which pool the weight is for"), let pool = pools.index(named)
             else { return nil }
             if !seen.insert(pool).inserted {
                 named.fail("\(named.value.shown) is listed twice; add the weights")
             }
-            return Share(pool: pool, weight: weight)
+            return WeightedTarget(pool: pool, weight: weight)
         }
         if !shares.isEmpty, shares.count == fields.count, shares.allSatisfy({ $0.weight == 0 }) {
             list.fail("all weights are 0, so that no pool would serve; give one a weight of 1 or more")
@@ -70,7 +70,7 @@ extension Route.Redirect {
     private static let statuses = [301, 302, 303, 307, 308]
 
     /// Parses a redirect; `path_prefix` replaces the prefix in the route's `match`.
-    static func read(_ field: Field, match: Route.Match) -> Self? {
+    static func read(_ field: ConfigurationValue, match: Route.Match) -> Self? {
         let keys = ["scheme", "host", "port", "path", "path_prefix", "status", "strip_query", "query"]
         guard let section = Section(field, keys: keys) else { return nil }
         var redirect = Self()
@@ -118,11 +118,11 @@ extension Route.PathChange {
     }
 }
 
-extension Route.FixedAnswer {
+extension Route.DirectResponse {
     /// The maximum body size in bytes.
     private static let bodyLimit = 65_536
 
-    static func read(_ field: Field) -> Self? {
+    static func read(_ field: ConfigurationValue) -> Self? {
         guard let section = Section(field, keys: ["status", "body", "headers"]) else { return nil }
         var answer = Self()
         answer.status = section.read("status", default: answer.status) { $0.integer(in: 200...599) }

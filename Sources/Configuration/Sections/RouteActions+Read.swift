@@ -26,7 +26,7 @@ extension Route {
         self.rateLimit = section.readOptional("rate_limit", RateLimit.read)
         self.clientLimit = section.readOptional("client_limit", ClientLimit.read)
         self.bans = BanRule.readAll(section, of: .route)
-        self.retries = section.readOptional("retries", Retries.readRoute)
+        self.retries = section.readOptional("retries", RetrySettings.readRoute)
         self.upgrades = section.readOptional("upgrades") { $0.upgrades() }
         self.isTraced = section.read("traces", default: true) { $0.boolean() }
         guard let own = ownAnswer else { return }
@@ -38,7 +38,7 @@ extension Route {
 }
 
 extension Route.Rewrite {
-    static func read(_ field: Field, match: Route.Match) -> Self? {
+    static func read(_ field: ConfigurationValue, match: Route.Match) -> Self? {
         let keys = ["path", "path_prefix", "query", "host"]
         guard let section = Section(field, keys: keys) else { return nil }
         if keys.allSatisfy({ section.field($0) == nil }) {
@@ -53,7 +53,7 @@ extension Route.Rewrite {
 }
 
 extension Route.Mirror {
-    static func read(_ field: Field, pools: PoolNames) -> Self? {
+    static func read(_ field: ConfigurationValue, pools: PoolNames) -> Self? {
         guard let section = Section(field, keys: ["pool", "percent", "body_size"]) else { return nil }
         let percent = section.read("percent", default: 100) { $0.integer(in: 1...100) }
         let bodySize = section.read("body_size", default: 64 << 10) { $0.size(in: 0...1 << 20) }
@@ -63,7 +63,7 @@ extension Route.Mirror {
 }
 
 extension Route.Timeouts {
-    static func read(_ field: Field) -> Self? {
+    static func read(_ field: ConfigurationValue) -> Self? {
         guard let section = Section(field, keys: ["response", "idle", "body", "tunnel"]) else { return nil }
         return Self(
             response: section.readOptional("response") { $0.duration(in: .timeouts) },
@@ -75,14 +75,14 @@ extension Route.Timeouts {
 }
 
 extension Route.Limits {
-    static func read(_ field: Field) -> Self? {
+    static func read(_ field: ConfigurationValue) -> Self? {
         guard let section = Section(field, keys: ["body_size"]) else { return nil }
         return Self(bodySize: section.readOptional("body_size", Route.BodySize.read))
     }
 }
 
 extension Route.BodySize {
-    static func read(_ field: Field) -> Self? {
+    static func read(_ field: ConfigurationValue) -> Self? {
         if field.isWord("unlimited") { return .unlimited }
         guard field.value.scalar.flatMap(Quantity.size) != nil else {
             let remedy = Quantity.sizeRemedy(field.value)

@@ -4,14 +4,14 @@ extension Route.Body {
     private static let depthLimit = 32
 
     /// Parses `match.body`: a selector and exactly one test.
-    static func read(_ field: Field) -> Self? {
+    static func read(_ field: ConfigurationValue) -> Self? {
         let keys = ["json_pointer", "form_field"] + tests + ["limit"]
         guard let section = Section(field, keys: keys) else { return nil }
         let limit = section.read("limit", default: 64 << 10) { $0.size(in: 1...1 << 20) }
         let json = section.field("json_pointer")
         let form = section.field("form_field")
         if json != nil, form != nil { field.fail("json_pointer and form_field exclude each other; keep one") }
-        var place = Place.whole
+        var place = Selector.whole
         if let json {
             guard let pointer = readPointer(json) else { return nil }
             place = .json(pointer: pointer)
@@ -36,8 +36,8 @@ extension Route.Body {
         section.readOptional("equals") { field in
             if isJSON, case .plain(let text) = field.value, Self.isLiteral(text) { return .literal(text) }
             let text = field.hiddenText(expecting: "a value")
-            if let expression = text.flatMap(Patterns.expression(forValue:)) {
-                field.warn("* is taken literally; write regex: \(Shown.text(expression)) instead of equals")
+            if let expression = text.flatMap(PatternConversion.expression(forValue:)) {
+                field.warn("* is taken literally; write regex: \(DiagnosticText.text(expression)) instead of equals")
             }
             return text.map(Test.text)
         }
@@ -54,7 +54,7 @@ extension Route.Body {
     }
 
     /// The unescaped tokens of an RFC 6901 pointer.
-    private static func readPointer(_ field: Field) -> [String]? {
+    private static func readPointer(_ field: ConfigurationValue) -> [String]? {
         let expected = "a JSON pointer such as /user/plan"
         guard let text = field.text(expecting: expected) else { return nil }
         if text.isEmpty { return [] }

@@ -14,22 +14,22 @@ extension Route {
                 guard let text = field.value.scalar else { continue }
                 // In bodies and headers, `$1` may be a price.
                 let hasGroups = hasExpression || key == "redirect" || key == "rewrite"
-                for variable in ForeignVariables.found(in: text, hasGroups: hasGroups) {
-                    field.warn("\(Shown.text(variable.written)) is taken literally; write ${\(variable.name)}")
+                for variable in VariableSynonyms.found(in: text, hasGroups: hasGroups) {
+                    field.warn("\(DiagnosticText.text(variable.written)) is taken literally; write ${\(variable.name)}")
                 }
                 Self.check(Template(text), at: field, hasExpression: hasExpression)
             }
         }
     }
 
-    private static func check(_ template: Template, at field: Field, hasExpression: Bool) {
+    private static func check(_ template: Template, at field: ConfigurationValue, hasExpression: Bool) {
         for name in template.unknownNames {
             let hint = field.report.hint(
                 for: name,
                 among: Template.names.map(\.name),
                 otherwise: Template.nameRule + " and 1 to 99"
             )
-            field.warn("\(Shown.text("${\(name)}")) is not a known variable and is taken literally\(hint)")
+            field.warn("\(DiagnosticText.text("${\(name)}")) is not a known variable and is taken literally\(hint)")
         }
         field.checkMaps(in: template)
         var values = 0
@@ -43,20 +43,20 @@ extension Route {
     }
 }
 
-extension Field {
+extension ConfigurationValue {
     /// All scalars nested in the value, except secrets.
-    fileprivate var texts: [Field] {
+    fileprivate var texts: [ConfigurationValue] {
         switch value {
         case .plain, .quoted: return [self]
         case .list(let trees):
             return trees.enumerated().flatMap { child($0.element, path: "\(path)[\($0.offset)]").texts }
         case .mapping(let entries):
-            return entries.flatMap { child($0.tree, path: Shown.path(path, key: $0.key)).texts }
+            return entries.flatMap { child($0.tree, path: DiagnosticText.path(path, key: $0.key)).texts }
         case .secret, .invalid: return []
         }
     }
 
-    private func child(_ tree: Tree, path: String) -> Field {
-        Field(value: tree.value, location: tree.location, path: path, report: report)
+    private func child(_ tree: ConfigurationTree, path: String) -> ConfigurationValue {
+        ConfigurationValue(value: tree.value, location: tree.location, path: path, report: report)
     }
 }

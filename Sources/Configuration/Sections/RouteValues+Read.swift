@@ -2,7 +2,7 @@ import Base
 
 extension Route.Client {
     /// Parses `match.client`: networks and addresses, optionally negated with `not`.
-    static func read(_ field: Field) -> Self? {
+    static func read(_ field: ConfigurationValue) -> Self? {
         var list = field
         var isNegated = false
         if case .mapping = field.value {
@@ -19,7 +19,7 @@ extension Route.Client {
 
 extension Route.Host {
     /// Reads a host pattern: a name, an IP literal, or `*.` and a name.
-    static func read(_ field: Field) -> Self? {
+    static func read(_ field: ConfigurationValue) -> Self? {
         let expected = "a host such as api.example.com or \"*.example.com\""
         guard let written = field.text(expecting: expected) else { return nil }
         func fail(_ remedy: String) -> Self? {
@@ -27,7 +27,7 @@ extension Route.Host {
             return nil
         }
         if !written.utf8.allSatisfy({ $0 < 0x80 }) { return fail("write an international name in its xn-- form") }
-        if let list = Shown.list(in: written) { return fail("write a list: \(list)") }
+        if let list = DiagnosticText.list(in: written) { return fail("write a list: \(list)") }
         let text = written.lowercased()
         if text.hasPrefix("[") {
             guard text.hasSuffix("]") else { return fail("leave the port out; requests match on any port") }
@@ -39,16 +39,16 @@ extension Route.Host {
         if text.hasSuffix(".") { return fail("leave the final dot out") }
         if text.hasPrefix("*.") {
             let suffix = String(text.dropFirst(2))
-            return Names.isDomain(suffix) ? .wildcard(suffix: suffix) : fail("a domain must follow \"*.\"")
+            return NameSyntax.isDomain(suffix) ? .wildcard(suffix: suffix) : fail("a domain must follow \"*.\"")
         }
         if text.contains("*") { return fail("* is allowed only at the beginning, as in \"*.example.com\"") }
-        return Names.isDomain(text) ? .exact(text) : fail("a name has labels of letters, digits and -")
+        return NameSyntax.isDomain(text) ? .exact(text) : fail("a name has labels of letters, digits and -")
     }
 }
 
 extension Route.Path {
     /// Parses a percent-encoded path without a query.
-    static func text(_ field: Field) -> String? {
+    static func text(_ field: ConfigurationValue) -> String? {
         let expected = "a path such as /v1"
         guard let text = field.text(expecting: expected) else { return nil }
         guard text.hasPrefix("/") else {
@@ -59,7 +59,7 @@ extension Route.Path {
             field.failExpecting(expected, remedy: "a path cannot contain ? or #; use the query key for parameters")
             return nil
         }
-        guard Names.isVisibleASCII(text) else {
+        guard NameSyntax.isVisibleASCII(text) else {
             field.failExpecting(expected, remedy: "percent-encode spaces and non-ASCII characters")
             return nil
         }
@@ -67,7 +67,7 @@ extension Route.Path {
     }
 
     /// Parses a replacement path, which may contain request variables.
-    static func template(_ field: Field) -> String? {
+    static func template(_ field: ConfigurationValue) -> String? {
         guard let text = field.text(expecting: "a path such as /v1"), text.hasPrefix("${"), Template(text).hasValues
         else {
             return self.text(field)
@@ -79,7 +79,7 @@ extension Route.Path {
     }
 
     /// Parses a path to match against, rejecting paths that can never match.
-    static func matched(_ field: Field) -> String? {
+    static func matched(_ field: ConfigurationValue) -> String? {
         guard let text = self.text(field) else { return nil }
         let expected = "a path such as /v1"
         if text.contains(";") {
@@ -93,7 +93,7 @@ extension Route.Path {
             )
             return nil
         }
-        if let remedy = Patterns.remedy(forPath: text) {
+        if let remedy = PatternConversion.remedy(forPath: text) {
             field.warn("* is taken literally, so this hardly ever matches; write \(remedy)")
         }
         return text
@@ -111,7 +111,7 @@ extension Route.Path {
 
 extension Route.Value {
     /// Reads a condition on a value: the value itself, or a mapping with one of `exact`, `prefix`, `regex`, `present`.
-    static func read(_ field: Field) -> Self? {
+    static func read(_ field: ConfigurationValue) -> Self? {
         guard case .mapping(let entries) = field.value else {
             return field.wholeText(expecting: "a value, or one of exact, prefix, regex and present").map(Self.exact)
         }
@@ -127,7 +127,7 @@ extension Route.Value {
                     field.fail("must not be empty; {present: true} matches any value")
                     return nil
                 }
-                if Patterns.expression(forValue: text) != nil {
+                if PatternConversion.expression(forValue: text) != nil {
                     field.warn("* is taken literally; a prefix needs none, so leave it out")
                 }
                 return .prefix(text)
@@ -137,7 +137,7 @@ extension Route.Value {
     }
 }
 
-extension Field {
+extension ConfigurationValue {
     /// The maximum length in bytes of a regex or match value.
     private static let matchLimit = 4_096
 
@@ -146,8 +146,8 @@ extension Field {
         let text = matchedText(expecting: expected)
         // A hint would show the secret text.
         if case .secret = value { return text }
-        if let expression = text.flatMap(Patterns.expression(forValue:)) {
-            warn("* is taken literally; write {regex: \(Shown.text(expression))}")
+        if let expression = text.flatMap(PatternConversion.expression(forValue:)) {
+            warn("* is taken literally; write {regex: \(DiagnosticText.text(expression))}")
         }
         return text
     }
@@ -155,7 +155,7 @@ extension Field {
     /// Parses a match value, rejecting control characters, which no request may contain.
     fileprivate func matchedText(expecting expected: String) -> String? {
         guard let text = hiddenText(expecting: expected) else { return nil }
-        guard Names.isPrintable(text) else {
+        guard NameSyntax.isPrintable(text) else {
             fail("never matches, because requests have no control characters in values; remove them")
             return nil
         }
@@ -172,8 +172,8 @@ extension Field {
             return nil
         }
         guard isShort(text) else { return nil }
-        if isWhole, let whole = Patterns.wholeForm(of: text) {
-            warn("a regex must match the whole value; write \(Shown.text(whole))")
+        if isWhole, let whole = PatternConversion.wholeForm(of: text) {
+            warn("a regex must match the whole value; write \(DiagnosticText.text(whole))")
         }
         report.expect(expression: text, at: self)
         return text

@@ -3,7 +3,7 @@ extension Route.Files {
     private static let typeLimit = 256
 
     /// Parses `files`: a directory path, or a mapping with options.
-    static func read(_ field: Field) -> Self? {
+    static func read(_ field: ConfigurationValue) -> Self? {
         if field.value.scalar != nil { return folder(field).map { Self(folder: $0) } }
         let keys = ["directory", "index", "try", "precompressed", "hidden", "types"]
         guard let section = Section(field, keys: keys) else { return nil }
@@ -21,10 +21,10 @@ extension Route.Files {
         return files
     }
 
-    private static func folder(_ field: Field) -> String? {
+    private static func folder(_ field: ConfigurationValue) -> String? {
         let expected = "the absolute path of a directory"
         guard let text = field.text(expecting: expected) else { return nil }
-        guard text.hasPrefix("/"), Names.isPrintable(text) else {
+        guard text.hasPrefix("/"), NameSyntax.isPrintable(text) else {
             field.failExpecting(expected)
             return nil
         }
@@ -37,20 +37,20 @@ extension Route.Files {
         return path
     }
 
-    private static func readName(_ field: Field) -> String? {
+    private static func readName(_ field: ConfigurationValue) -> String? {
         guard let name = field.text(expecting: "a file name") else { return nil }
-        guard !name.contains("/"), Names.isPrintable(name) else {
+        guard !name.contains("/"), NameSyntax.isPrintable(name) else {
             field.failExpecting("a file name such as index.html, without /")
             return nil
         }
         return name
     }
 
-    private static func readPlace(_ field: Field) -> String? {
+    private static func readPlace(_ field: ConfigurationValue) -> String? {
         let expected = "a path below the directory such as ${path}, ${path}.html or /index.html"
         guard let place = field.text(expecting: expected) else { return nil }
         let fixed = place.split(separator: path, omittingEmptySubsequences: false)
-        guard place.hasPrefix("/") || place.hasPrefix(path), fixed.count <= 2, Names.isPrintable(place),
+        guard place.hasPrefix("/") || place.hasPrefix(path), fixed.count <= 2, NameSyntax.isPrintable(place),
             !fixed.contains(where: { $0.contains("${") || $0.split(separator: "/").contains("..") })
         else {
             field.failExpecting(expected)
@@ -59,7 +59,7 @@ extension Route.Files {
         return place
     }
 
-    private static func readTypes(_ field: Field) -> [String: String] {
+    private static func readTypes(_ field: ConfigurationValue) -> [String: String] {
         var types: [String: String] = [:]
         for entry in field.named("extensions with a media type each", limit: typeLimit) {
             guard let type = entry.field.text(expecting: "a media type such as text/css") else { continue }

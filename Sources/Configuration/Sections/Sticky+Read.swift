@@ -1,9 +1,9 @@
-extension Sticky {
+extension StickySettings {
     fileprivate static let ttlRange = Duration.seconds(1)...Duration.seconds(365 * 24 * 3_600)
     private static let drainRange = Duration.zero...Duration.seconds(24 * 3_600)
 
     /// Parses a pool's `sticky`; nil unless exactly one of `cookie` and `app_cookie` is valid.
-    static func read(_ field: Field, pool: String) -> Self? {
+    static func read(_ field: ConfigurationValue, pool: String) -> Self? {
         let keys = ["cookie", "app_cookie", "key_file", "drain_deadline"]
         guard let section = Section(field, keys: keys) else { return nil }
         let deadline = section.read("drain_deadline", default: defaultDrainDeadline) { $0.duration(in: drainRange) }
@@ -23,26 +23,26 @@ extension Sticky {
         }
     }
 
-    private static func readAppCookie(_ field: Field) -> String? {
+    private static func readAppCookie(_ field: ConfigurationValue) -> String? {
         Section(field, keys: ["name"])?.required("name", "the application's cookie, such as SESSIONID")?.cookieName()
     }
 
     private static var defaultDrainDeadline: Duration { .seconds(300) }
 }
 
-extension Sticky.Cookie {
+extension StickySettings.Cookie {
     /// Parses the settings of the cookie that Apus sets.
-    static func read(_ field: Field, pool: String) -> Self? {
+    static func read(_ field: ConfigurationValue, pool: String) -> Self? {
         let keys = ["name", "ttl", "secure", "same_site", "path", "domain"]
         guard let section = Section(field, keys: keys) else { return nil }
         var cookie = Self(name: "apus-\(pool)", ttl: nil, secure: .auto, sameSite: .lax, path: "/", domain: nil)
         cookie.name = section.read("name", default: cookie.name) { $0.cookieName() }
-        cookie.ttl = section.readOptional("ttl") { $0.duration(in: Sticky.ttlRange) }
+        cookie.ttl = section.readOptional("ttl") { $0.duration(in: StickySettings.ttlRange) }
         cookie.secure = section.read("secure", default: .auto) {
-            $0.choice(of: Sticky.Secure.allCases.map(\.rawValue)).flatMap(Sticky.Secure.init)
+            $0.choice(of: StickySettings.Secure.allCases.map(\.rawValue)).flatMap(StickySettings.Secure.init)
         }
         cookie.sameSite = section.read("same_site", default: .lax) {
-            $0.choice(of: Sticky.SameSite.allCases.map(\.rawValue)).flatMap(Sticky.SameSite.init)
+            $0.choice(of: StickySettings.SameSite.allCases.map(\.rawValue)).flatMap(StickySettings.SameSite.init)
         }
         cookie.path = section.read("path", default: "/", readPath)
         cookie.domain = section.readOptional("domain", readDomain)
@@ -54,7 +54,7 @@ extension Sticky.Cookie {
     }
 
     /// Enforces the rules of the `__Host-` and `__Secure-` prefixes; browsers drop cookies that break them.
-    private func checkPrefix(_ field: Field) {
+    private func checkPrefix(_ field: ConfigurationValue) {
         let lower = self.name.lowercased()
         if lower.hasPrefix("__host-"), self.domain != nil || self.path != "/" || self.secure == .never {
             field.fail("a __Host- cookie must be Secure, with path / and no domain; remove domain, path and secure")
@@ -63,10 +63,10 @@ extension Sticky.Cookie {
         }
     }
 
-    private static func readPath(_ field: Field) -> String? {
+    private static func readPath(_ field: ConfigurationValue) -> String? {
         let expected = "a path such as / or /shop"
         guard let path = field.text(expecting: expected) else { return nil }
-        guard path.hasPrefix("/"), path.utf8.count <= 256, Names.isVisibleASCII(path),
+        guard path.hasPrefix("/"), path.utf8.count <= 256, NameSyntax.isVisibleASCII(path),
             !path.utf8.contains(where: { ";,\"\\".utf8.contains($0) })
         else {
             field.failExpecting(expected)
@@ -75,10 +75,10 @@ extension Sticky.Cookie {
         return path
     }
 
-    private static func readDomain(_ field: Field) -> String? {
+    private static func readDomain(_ field: ConfigurationValue) -> String? {
         guard let domain = field.text(expecting: "a domain such as example.com") else { return nil }
         if domain.contains("${") { return field.keyTemplate(domain) }
-        guard Names.isDomain(domain) else {
+        guard NameSyntax.isDomain(domain) else {
             field.failExpecting("a domain such as example.com")
             return nil
         }
@@ -86,7 +86,7 @@ extension Sticky.Cookie {
     }
 }
 
-extension Field {
+extension ConfigurationValue {
     /// Parses the absolute path of a key file created by `apus keygen`.
     fileprivate func sharedKeys() -> String? {
         guard let path = absolutePath(of: "a file") else { return nil }
@@ -98,7 +98,7 @@ extension Field {
     fileprivate func cookieName() -> String? {
         let expected = "a cookie's name of 1 to 64 letters, digits, - and _"
         guard let name = text(expecting: expected) else { return nil }
-        guard Names.isToken(name), name.utf8.count <= 64 else {
+        guard NameSyntax.isToken(name), name.utf8.count <= 64 else {
             failExpecting(expected)
             return nil
         }

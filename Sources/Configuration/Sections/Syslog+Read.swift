@@ -3,7 +3,7 @@ extension Configuration.Syslog {
     private static let tagMax = 48
 
     /// Parses an address, or a mapping with all options.
-    static func read(_ field: Field) -> Self? {
+    static func read(_ field: ConfigurationValue) -> Self? {
         var syslog = Self()
         guard case .mapping = field.value else {
             guard let address = field.endpoint(for: .connecting) else { return nil }
@@ -25,7 +25,7 @@ extension Configuration.Syslog {
         return syslog
     }
 
-    private static func readTag(_ field: Field) -> String? {
+    private static func readTag(_ field: ConfigurationValue) -> String? {
         let expected = "a name of up to \(tagMax) printable ASCII characters without spaces, such as apus"
         guard let tag = field.text(expecting: expected) else { return nil }
         guard !tag.isEmpty, tag.utf8.count <= tagMax, tag.utf8.allSatisfy({ $0 > 0x20 && $0 < 0x7F }) else {

@@ -9,7 +9,7 @@ extension Listener.TLS {
     /// Parses a listener's `tls`.
     ///
     /// `routed` lists its routes' hosts; the dynamic `sources` may add more.
-    static func read(_ field: Field, routed: [Route.Host], sources: Set<PartSource> = []) -> Self? {
+    static func read(_ field: ConfigurationValue, routed: [Route.Host], sources: Set<FragmentSource> = []) -> Self? {
         let isOpen = !sources.isEmpty
         if field.isWord("auto") {
             let names = readAutomatic(field, routed: routed.certifiable, isOpen: isOpen)
@@ -35,7 +35,7 @@ extension Listener.TLS {
         let needsFiles = automatic.isEmpty && !(followsRoutes && isOpen) && !sources.contains(.kubernetes)
         let files = needsFiles ? section.required("certificates", purpose) : section.field("certificates")
         let list = files?.list(of: "certificates", limit: certificateLimit)
-        let minimum = section.read("minimum_version", default: TLSMinimum.version12, TLSMinimum.read)
+        let minimum = section.read("minimum_version", default: MinimumTLSVersion.version12, MinimumTLSVersion.read)
         var tls = Self(
             certificates: (list ?? []).compactMap(CertificateFiles.read),
             automatic: automatic,
@@ -55,7 +55,7 @@ extension Listener.TLS {
 
 extension TLSCiphers {
     /// Parses `ciphers`, which applies only to TLS 1.2.
-    fileprivate static func read(_ section: Section, minimum: TLSMinimum) -> [String] {
+    fileprivate static func read(_ section: Section, minimum: MinimumTLSVersion) -> [String] {
         guard let field = section.field("ciphers") else { return self.intermediate }
         if minimum == .version13 {
             field.fail("only TLS 1.2 has suites to choose from; remove it or set minimum_version to 1.2")
@@ -65,7 +65,7 @@ extension TLSCiphers {
 }
 
 extension Listener.ClientCertificates {
-    static func read(_ field: Field) -> Self? {
+    static func read(_ field: ConfigurationValue) -> Self? {
         guard let section = Section(field, keys: ["ca", "crl", "mode", "verify_depth"]) else { return nil }
         let mode = section.read("mode", default: "required") { $0.choice(of: ["required", "optional"]) }
         let authorities = section.required("ca", "the CA file that verifies client certificates")
@@ -86,7 +86,7 @@ extension Listener.HSTS {
     private static let preloadMinimum = Duration.seconds(365 * 86_400)
 
     /// Requires whole seconds, as the header does; a value rounded down to 0 would turn HSTS off.
-    private static func readAge(_ field: Field) -> Duration? {
+    private static func readAge(_ field: ConfigurationValue) -> Duration? {
         guard let age = field.duration(in: range) else { return nil }
         guard age.components.attoseconds == 0 else {
             field.fail("must be whole seconds, such as 31536000s; 0s lets browsers forget the host")
@@ -95,7 +95,7 @@ extension Listener.HSTS {
         return age
     }
 
-    static func read(_ field: Field) -> Self? {
+    static func read(_ field: ConfigurationValue) -> Self? {
         guard let section = Section(field, keys: ["max_age", "include_subdomains", "preload"]) else { return nil }
         let hsts = Self(
             maxAge: section.read("max_age", default: defaults.maxAge, readAge),
@@ -110,7 +110,7 @@ extension Listener.HSTS {
 }
 
 extension Listener.Handshakes {
-    static func read(_ field: Field) -> Self? {
+    static func read(_ field: ConfigurationValue) -> Self? {
         guard let section = Section(field, keys: ["limit", "timeout"]) else { return nil }
         return Self(
             limit: section.read("limit", default: defaults.limit) { $0.integer(in: 1...1_000_000) },
@@ -121,7 +121,7 @@ extension Listener.Handshakes {
 
 extension Pool.TLS {
     /// Reads the `tls` of a pool with these backends.
-    static func read(_ field: Field, backends: [Pool.Backend]) -> Self? {
+    static func read(_ field: ConfigurationValue, backends: [Pool.Backend]) -> Self? {
         let keys = ["verify", "ca", "verify_depth", "server_name", "certificate", "key", "minimum_version", "ciphers"]
         guard let section = Section(field, keys: keys) else { return nil }
         var tls = Self.defaults
@@ -133,7 +133,7 @@ extension Pool.TLS {
         }
         tls.asksForHosts = section.field("server_name")?.isWord("${host}") == true
         if !tls.asksForHosts { tls.serverName = section.readOptional("server_name", readServerName) }
-        tls.minimum = section.read("minimum_version", default: tls.minimum, TLSMinimum.read)
+        tls.minimum = section.read("minimum_version", default: tls.minimum, MinimumTLSVersion.read)
         tls.ciphers = TLSCiphers.read(section, minimum: tls.minimum)
         if let weak = tls.ciphers.first(where: { !TLSCiphers.isForwardSecret($0) }) {
             section.field("ciphers")?.warn(
@@ -147,16 +147,16 @@ extension Pool.TLS {
         let isNameless = backends.first(where: \.isUnixSocket)
         if tls.verifies, section.field("server_name") == nil, let isNameless {
             field.fail(
-                "needs server_name, since \(Shown.text(isNameless.name)) has neither a host name nor an IP address"
+                "needs server_name, since \(DiagnosticText.text(isNameless.name)) has neither a host name nor an IP address"
             )
         }
         return tls
     }
 
-    private static func readServerName(_ field: Field) -> String? {
+    private static func readServerName(_ field: ConfigurationValue) -> String? {
         let expected = "a host name such as app.example"
         guard let name = field.text(expecting: expected) else { return nil }
-        guard Names.isDomain(name), ScopedAddress(v4: name) == nil else {
+        guard NameSyntax.isDomain(name), ScopedAddress(v4: name) == nil else {
             field.failExpecting(expected)
             return nil
         }
@@ -166,7 +166,7 @@ extension Pool.TLS {
 
 extension CertificateFiles {
     /// Parses an entry of `certificates`: the path of a combined certificate and key file, or a mapping.
-    static func read(_ field: Field) -> Self? {
+    static func read(_ field: ConfigurationValue) -> Self? {
         guard case .mapping = field.value else {
             guard let path = field.absolutePath(of: "a file with a certificate and its key") else { return nil }
             field.report.expect(file: .certificate(path), at: field)
@@ -195,8 +195,8 @@ extension CertificateFiles {
     }
 }
 
-extension TLSMinimum {
-    static func read(_ field: Field) -> Self? {
+extension MinimumTLSVersion {
+    static func read(_ field: ConfigurationValue) -> Self? {
         field.choice(of: allCases.map(\.rawValue)).flatMap(Self.init)
     }
 }
@@ -206,7 +206,7 @@ extension ClosedRange<Int> {
     fileprivate static var depths: Self { 0...100 }
 }
 
-extension Field {
+extension ConfigurationValue {
     /// Parses the absolute path of a CA file.
     func authorities() -> String? {
         guard let path = absolutePath(of: "a file") else { return nil }

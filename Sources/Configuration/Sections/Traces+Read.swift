@@ -1,9 +1,9 @@
-extension Traces {
+extension TracingSettings {
     /// The maximum number of custom attributes.
     private static let attributeLimit = 64
 
     /// Reads the section; nil for `off`, and without a usable URL.
-    static func read(_ field: Field) -> Self? {
+    static func read(_ field: ConfigurationValue) -> Self? {
         if field.isOff { return nil }
         guard let section = Section(field, keys: ["to", "sample", "headers", "ca", "attributes", "queue"]) else {
             return nil
@@ -11,7 +11,7 @@ extension Traces {
         let purpose = "the URL of a collector, such as http://127.0.0.1:4318"
         let url = section.required("to", purpose).flatMap(readURL)
         var traces = Self(url: url ?? "")
-        traces.sample = section.read("sample", default: Sample(), Sample.read)
+        traces.sample = section.read("sample", default: Sampling(), Sampling.read)
         traces.headers = section.read("headers", default: []) { $0.headerLines(for: .export) }
         traces.authorities = section.readOptional("ca") { $0.authorities() }
         traces.attributes = section.read("attributes", default: [:], readAttributes)
@@ -19,10 +19,10 @@ extension Traces {
         return url == nil ? nil : traces
     }
 
-    private static func readAttributes(_ field: Field) -> [String: String]? {
+    private static func readAttributes(_ field: ConfigurationValue) -> [String: String]? {
         var attributes: [String: String] = [:]
         for entry in field.named("names and values, such as deployment.environment.name", limit: attributeLimit) {
-            guard !entry.name.isEmpty, Names.isPrintable(entry.name) else {
+            guard !entry.name.isEmpty, NameSyntax.isPrintable(entry.name) else {
                 entry.failName("must be the name of an attribute, such as deployment.environment.name")
                 continue
             }
@@ -34,7 +34,7 @@ extension Traces {
     // MARK: The URL
 
     /// Parses the collector URL, appending `/v1/traces` unless it has a traces path or a query.
-    private static func readURL(_ field: Field) -> String? {
+    private static func readURL(_ field: ConfigurationValue) -> String? {
         let expected = "the URL of an OTLP/HTTP collector, such as http://127.0.0.1:4318"
         guard let url = field.webURL(expecting: expected) else { return nil }
         if url.port == 4317 {
@@ -47,9 +47,9 @@ extension Traces {
     }
 }
 
-extension Traces.Sample {
+extension TracingSettings.Sampling {
     /// Parses a sampling rate, or a mapping.
-    static func read(_ field: Field) -> Self? {
+    static func read(_ field: ConfigurationValue) -> Self? {
         var sample = Self()
         guard case .mapping = field.value else {
             sample.share = readShare(field)
@@ -60,7 +60,7 @@ extension Traces.Sample {
         sample.header = section.readOptional("header") { field in
             let expected = "a request header, such as x-trace"
             guard let name = field.text(expecting: expected) else { return nil }
-            guard Names.isToken(name) else {
+            guard NameSyntax.isToken(name) else {
                 field.failExpecting(expected)
                 return nil
             }
@@ -72,7 +72,7 @@ extension Traces.Sample {
         return sample
     }
 
-    private static func readShare(_ field: Field) -> Int? {
+    private static func readShare(_ field: ConfigurationValue) -> Int? {
         let expected = "a rate of 0% to 100%, such as 10% or 0.1%"
         guard let text = field.value.scalar else {
             field.failExpecting(expected)
@@ -102,16 +102,16 @@ extension Traces.Sample {
 
 extension Listener {
     /// Parses whether the listener's requests are traced, and how they are sampled.
-    mutating func readTraces(_ field: Field?) {
+    mutating func readTraces(_ field: ConfigurationValue?) {
         switch field?.value.truth {
         case false?: sample = nil
-        case true?: sample = Traces.Sample()
-        case nil: sample = field.flatMap(Traces.Sample.read) ?? Traces.Sample()
+        case true?: sample = TracingSettings.Sampling()
+        case nil: sample = field.flatMap(TracingSettings.Sampling.read) ?? TracingSettings.Sampling()
         }
     }
 
     /// Returns the listener with unset sampling settings taken from `traces`; tracing is off without that section.
-    func traced(by traces: Traces?) -> Self {
+    func traced(by traces: TracingSettings?) -> Self {
         var listener = self
         listener.sample = traces.flatMap { traces in self.sample?.before(traces.sample) }
         return listener

@@ -1,4 +1,4 @@
-extension Field {
+extension ConfigurationValue {
     /// The maximum number of protocols in the list.
     private static let upgradeLimit = 16
     private static let expectedUpgrade = "a protocol such as websocket"
@@ -21,7 +21,7 @@ extension Field {
         guard let text = text(expecting: Self.expectedUpgrade) else { return nil }
         let name = text.lowercased()
         let parts = name.split(separator: "/", omittingEmptySubsequences: false).map(String.init)
-        guard parts.count <= 2, parts.allSatisfy(Names.isToken), name != "off" else {
+        guard parts.count <= 2, parts.allSatisfy(NameSyntax.isToken), name != "off" else {
             failExpecting(Self.expectedUpgrade)
             return nil
         }

@@ -5,7 +5,7 @@ extension ValueMap {
     private static let entryLimit = 20_000
 
     /// Reads `maps`, whose names are known already.
-    static func readAll(_ field: Field?) -> [ValueMap] {
+    static func readAll(_ field: ConfigurationValue?) -> [ValueMap] {
         let entries = field?.named("maps", limit: mapLimit) ?? []
         let maps = entries.map { (entry: $0, map: read($0)) }
         let known = Dictionary(maps.map { ($0.map.name, $0.map) }, uniquingKeysWith: { first, _ in first })
@@ -18,7 +18,7 @@ extension ValueMap {
     }
 
     /// Warns of values that should name a pool and do not.
-    static func checkPools(_ field: Field?, _ maps: [ValueMap], named routes: [Route]) {
+    static func checkPools(_ field: ConfigurationValue?, _ maps: [ValueMap], named routes: [Route]) {
         var seen: Set<String> = []
         for case .named(let text, let pools) in routes.map(\.target) where seen.insert(text).inserted {
             let parts = Template(text).parts
@@ -27,14 +27,14 @@ extension ValueMap {
             else { continue }
             for value in maps[index].fixedValues where !value.isEmpty && !pools.contains(value) {
                 field?.named("maps", limit: mapLimit)[index].field
-                    .warn("no pool is named \(Shown.text(value)); requests that get it go to the next route")
+                    .warn("no pool is named \(DiagnosticText.text(value)); requests that get it go to the next route")
             }
         }
     }
 
-    private static func read(_ entry: NamedField) -> ValueMap {
+    private static func read(_ entry: NamedConfigurationValue) -> ValueMap {
         var map = ValueMap(name: entry.name, key: "", tables: [])
-        if !Names.isName(entry.name) { entry.failName("a map's name must be \(Names.nameRule)") }
+        if !NameSyntax.isName(entry.name) { entry.failName("a map's name must be \(NameSyntax.nameRule)") }
         let kinds = Kind.allCases.map(\.rawValue)
         guard let section = Section(entry.field, keys: ["key"] + kinds + ["default", "ignore_case"]) else { return map }
         let key = section.required("key", #"what is looked up, such as "${host}""#)
@@ -53,7 +53,7 @@ extension ValueMap {
         return map
     }
 
-    private static func readKey(_ field: Field) -> String? {
+    private static func readKey(_ field: ConfigurationValue) -> String? {
         let expected = #"a template with a variable, such as "${host}""#
         guard let text = field.text(expecting: expected) else { return nil }
         guard text.contains("${") else {
@@ -94,7 +94,7 @@ extension ValueMap {
 
 extension ValueMap.Kind {
     /// Reads the entries of this kind, or the path of the file that has them.
-    fileprivate func table(_ field: Field, limit: Int, ignoresCase: Bool) -> ValueMap.Table? {
+    fileprivate func table(_ field: ConfigurationValue, limit: Int, ignoresCase: Bool) -> ValueMap.Table? {
         guard case .mapping = field.value else {
             guard
                 let path = field.absolutePath(
@@ -118,7 +118,7 @@ extension ValueMap.Kind {
     }
 
     /// Checks a key, and reports what is wrong with it.
-    private func isValid(_ key: Field, _ text: String) -> Bool {
+    private func isValid(_ key: ConfigurationValue, _ text: String) -> Bool {
         switch self {
         case .exact: return true
         case .hosts: return Route.Host.read(key) != nil
@@ -134,11 +134,11 @@ extension ValueMap.Kind {
     }
 }
 
-extension Field {
+extension ConfigurationValue {
     /// Parses a map value, which may contain request variables.
     fileprivate func mapValue(hasGroups: Bool) -> String? {
         guard let text = text(expecting: #"a string ("" for an empty one)"#) else { return nil }
-        guard Names.isPrintable(text) else {
+        guard NameSyntax.isPrintable(text) else {
             fail("must have no control characters; remove them")
             return nil
         }

@@ -1,5 +1,5 @@
 /// A parsed YAML or JSON value from another program's configuration, for importers.
-package struct Document: Sendable {
+package struct YAMLDocument: Sendable {
     package var value: Value
     /// The 1-based line where the value starts.
     package var line: Int
@@ -7,7 +7,7 @@ package struct Document: Sendable {
     package indirect enum Value: Sendable {
         /// Any scalar.
         case text(String)
-        case list([Document])
+        case list([YAMLDocument])
         /// A mapping, in the text's order.
         case mapping([Entry])
     }
@@ -17,9 +17,9 @@ package struct Document: Sendable {
         package var key: String
         /// The line of the key, from 1.
         package var line: Int
-        package var document: Document
+        package var document: YAMLDocument
 
-        package init(key: String, line: Int, document: Document) {
+        package init(key: String, line: Int, document: YAMLDocument) {
             (self.key, self.line, self.document) = (key, line, document)
         }
     }
@@ -30,7 +30,7 @@ package struct Document: Sendable {
     package var text: String? { if case .text(let text) = value { text } else { nil } }
 
     /// The value of a key of a mapping; nil for anything else.
-    package subscript(key: String) -> Document? {
+    package subscript(key: String) -> YAMLDocument? {
         guard case .mapping(let entries) = value else { return nil }
         return entries.first { $0.key == key }?.document
     }
@@ -38,8 +38,8 @@ package struct Document: Sendable {
     /// Parses a file; nil if it is empty.
     ///
     /// - Throws: The errors, unless it is a single YAML or JSON document.
-    package static func read(_ bytes: [UInt8], file: String) throws(ConfigurationErrors) -> Document? {
-        let report = FaultReport(file: file)
+    package static func read(_ bytes: [UInt8], file: String) throws(ConfigurationErrors) -> YAMLDocument? {
+        let report = ValidationReport(file: file)
         var yaml = ""
         do throws(SourceText.Problem) {
             yaml = try SourceText.decoded(bytes)
@@ -47,7 +47,7 @@ package struct Document: Sendable {
         } catch {
             report.add(error.message, at: error.location)
         }
-        var document: Document?
+        var document: YAMLDocument?
         if report.errors.isEmpty {
             do throws(YAMLFailure) {
                 var reader = Reader(report: report)
@@ -67,18 +67,18 @@ package struct Document: Sendable {
     }
 
     private struct Reader {
-        let report: FaultReport
+        let report: ValidationReport
         /// Anchored values by name, each with its node count.
-        private var anchors: [String: (document: Document, count: Int)] = [:]
+        private var anchors: [String: (document: YAMLDocument, count: Int)] = [:]
         /// The number of nodes so far, including alias expansions.
         private var count = 0
 
-        init(report: FaultReport) { self.report = report }
+        init(report: ValidationReport) { self.report = report }
 
-        mutating func document(_ node: YAMLNode) -> Document {
+        mutating func document(_ node: YAMLNode) -> YAMLDocument {
             let before = count
             count += 1
-            let document = Document(value: value(node), line: node.location.line)
+            let document = YAMLDocument(value: value(node), line: node.location.line)
             if let anchor = node.anchor { anchors[anchor] = (document, count - before) }
             return document
         }
@@ -93,7 +93,7 @@ package struct Document: Sendable {
                 return .mapping(entries(pairs))
             case .alias(let name):
                 guard let anchored = anchors[name], count + anchored.count <= YAMLReader.referredLimit else {
-                    report.add("*\(Shown.line(name)) is an undefined or oversized alias", at: node.location)
+                    report.add("*\(DiagnosticText.line(name)) is an undefined or oversized alias", at: node.location)
                     return .text("")
                 }
                 count += anchored.count

@@ -48,6 +48,6 @@ enum HiddenCharacters {
         guard isHidden(scalar) else { return nil }
         let isNoBreakSpace = scalar.value == 0xA0 || scalar.value == 0x202F
         let name = isNoBreakSpace ? "a no-break space" : "an invisible character"
-        return "contains \(name) (\(Shown.codePoint(scalar))); replace it with a space, or remove it"
+        return "contains \(name) (\(DiagnosticText.codePoint(scalar))); replace it with a space, or remove it"
     }
 }

@@ -15,7 +15,7 @@ enum SourceText {
                 break
             default:
                 return Problem(
-                    message: "contains the control character \(Shown.codePoint(scalar)); remove it",
+                    message: "contains the control character \(DiagnosticText.codePoint(scalar)); remove it",
                     location: location
                 )
             }

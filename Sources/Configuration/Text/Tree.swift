@@ -1,5 +1,5 @@
 /// A parsed configuration value with its source location.
-package struct Tree: Sendable, Equatable {
+package struct ConfigurationTree: Sendable, Equatable {
     package var value: Value
     package var location: SourceLocation
 
@@ -13,7 +13,7 @@ package struct Tree: Sendable, Equatable {
         case quoted(String)
         /// Text that includes `${file:PATH}` content and must never be displayed.
         case secret(String)
-        case list([Tree])
+        case list([ConfigurationTree])
         /// A mapping, in the file's order; keys are unique.
         case mapping([Entry])
         /// A value whose error was already reported; parsers skip it silently.
@@ -41,11 +41,11 @@ package struct Tree: Sendable, Equatable {
     package struct Entry: Sendable, Equatable {
         package var key: String
         package var keyLocation: SourceLocation
-        package var tree: Tree
+        package var tree: ConfigurationTree
     }
 }
 
-extension Tree {
+extension ConfigurationTree {
     /// Converts a generated setting; `location` returns the source location for a key path.
     init(_ setting: Setting, at path: [String] = [], locating location: ([String]) -> SourceLocation) {
         switch setting {
@@ -54,11 +54,11 @@ extension Tree {
             // An empty string must not become YAML null.
             value = plain.isEmpty ? .quoted(text) : plain
         case .list(let elements):
-            value = .list(elements.map { Tree($0, at: path, locating: location) })
+            value = .list(elements.map { ConfigurationTree($0, at: path, locating: location) })
         case .mapping(let settings):
             value = .mapping(
                 settings.entries.map { entry in
-                    let inner = Tree(entry.value, at: path + [entry.key], locating: location)
+                    let inner = ConfigurationTree(entry.value, at: path + [entry.key], locating: location)
                     return Entry(key: entry.key, keyLocation: inner.location, tree: inner)
                 }
             )

@@ -2,25 +2,25 @@
 
 extension YAMLReader {
     /// A mapping entry before merge keys are applied.
-    private struct Written {
-        var key: Tree.Entry
+    private struct RawEntry {
+        var key: ConfigurationTree.Entry
         /// Whether the key is a merge key (`<<: *name`).
         var isMerge: Bool
     }
 
     /// The entries of a mapping, keeping the last of any duplicate key.
-    mutating func entries(of pairs: [(key: YAMLNode, value: YAMLNode)], path: String, depth: Int) -> [Tree.Entry] {
-        var written: [Written] = []
+    mutating func entries(of pairs: [(key: YAMLNode, value: YAMLNode)], path: String, depth: Int) -> [ConfigurationTree.Entry] {
+        var written: [RawEntry] = []
         // Read in source order, since an alias may refer to any earlier anchor.
         for (key, value) in pairs {
             let name = name(of: key, path: path, depth: depth)
-            let tree = tree(value, path: name.map { Shown.path(path, key: $0) } ?? path, depth: depth)
+            let tree = tree(value, path: name.map { DiagnosticText.path(path, key: $0) } ?? path, depth: depth)
             guard let name else { continue }
-            let entry = Tree.Entry(key: name, keyLocation: place(of: key), tree: tree)
-            written.append(Written(key: entry, isMerge: Self.isMerge(key, value)))
+            let entry = ConfigurationTree.Entry(key: name, keyLocation: place(of: key), tree: tree)
+            written.append(RawEntry(key: entry, isMerge: Self.isMerge(key, value)))
         }
         let last = Dictionary(written.indices.map { (written[$0].key.key, $0) }, uniquingKeysWith: max)
-        var entries: [Tree.Entry] = []
+        var entries: [ConfigurationTree.Entry] = []
         var merged: Set<String> = []
         for (index, one) in written.enumerated() {
             if let other = last[one.key.key], other != index {
@@ -36,9 +36,9 @@ extension YAMLReader {
         return entries
     }
 
-    private func tellTwice(_ one: Written, line: Int, path: String) {
+    private func tellTwice(_ one: RawEntry, line: Int, path: String) {
         let remedy = one.isMerge ? "write one list, such as <<: [*one, *two]" : "keep one"
-        let path = Shown.path(path, key: one.key.key)
+        let path = DiagnosticText.path(path, key: one.key.key)
         report.add("the key appears again on line \(line); \(remedy)", path: path, at: one.key.keyLocation)
     }
 
@@ -55,11 +55,11 @@ extension YAMLReader {
     }
 
     /// The entries of a mapping, or of all mappings of a list.
-    private func merged(_ tree: Tree, path: String) -> [Tree.Entry] {
+    private func merged(_ tree: ConfigurationTree, path: String) -> [ConfigurationTree.Entry] {
         switch tree.value {
         case .mapping(let entries): return entries
         case .list(let elements):
-            return elements.flatMap { element -> [Tree.Entry] in
+            return elements.flatMap { element -> [ConfigurationTree.Entry] in
                 if case .list = element.value { return tellMerge(element, path: path) }
                 return merged(element, path: path)
             }
@@ -68,8 +68,8 @@ extension YAMLReader {
         }
     }
 
-    private func tellMerge(_ tree: Tree, path: String) -> [Tree.Entry] {
-        let path = Shown.path(path, key: "<<")
+    private func tellMerge(_ tree: ConfigurationTree, path: String) -> [ConfigurationTree.Entry] {
+        let path = DiagnosticText.path(path, key: "<<")
         report.add("must refer to a mapping, got \(tree.value.shown)", path: path, at: tree.location)
         return []
     }

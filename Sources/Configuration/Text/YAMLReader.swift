@@ -5,9 +5,9 @@ struct YAMLReader {
     /// The maximum number of nodes that aliases may expand to per file, which prevents "billion laughs" attacks.
     static let referredLimit = 100_000
 
-    let report: FaultReport
+    let report: ValidationReport
     private let source: Int
-    private let insertions: Insertions
+    private let insertions: VariableExpander
     /// Anchored values by name.
     private var anchors: [String: Anchored] = [:]
     /// The number of nodes that aliases have expanded to so far.
@@ -15,7 +15,7 @@ struct YAMLReader {
 
     /// A value with an anchor.
     private struct Anchored {
-        var value: Tree.Value
+        var value: ConfigurationTree.Value
         /// The number of nodes, including this one.
         var count: Int
         /// The nesting depth, including this node.
@@ -27,14 +27,14 @@ struct YAMLReader {
     /// `source` is the file's index in the report, and `expander` substitutes `${env:NAME}` and `${file:PATH}`.
     static func tree(
         of yaml: String,
-        report: FaultReport,
+        report: ValidationReport,
         source: Int = 0,
-        insertions: Insertions = Insertions(surroundings: NoSurroundings(), directory: "")
-    ) -> Tree? {
+        insertions: VariableExpander = VariableExpander(surroundings: EmptyConfigurationEnvironment(), directory: "")
+    ) -> ConfigurationTree? {
         do throws(YAMLFailure) {
             guard let root = try YAMLComposer.root(of: yaml) else {
                 // An included file may have nothing but comments.
-                if source > 0 { return Tree(value: .mapping([]), location: SourceLocation(line: 1, column: 1)) }
+                if source > 0 { return ConfigurationTree(value: .mapping([]), location: SourceLocation(line: 1, column: 1)) }
                 report.add("is empty; it needs at least listeners and pools")
                 return nil
             }
@@ -46,15 +46,15 @@ struct YAMLReader {
         }
     }
 
-    private init(report: FaultReport, source: Int, insertions: Insertions) {
+    private init(report: ValidationReport, source: Int, insertions: VariableExpander) {
         self.report = report
         self.source = source
         self.insertions = insertions
     }
 
     /// Converts the node at a key path, `depth` levels below the root.
-    mutating func tree(_ node: YAMLNode, path: String, depth: Int) -> Tree {
-        let value: Tree.Value
+    mutating func tree(_ node: YAMLNode, path: String, depth: Int) -> ConfigurationTree {
+        let value: ConfigurationTree.Value
         if case .alias(let name) = node.content {
             value = self.value(named: name, path: path, at: place(of: node), depth: depth)
         } else {
@@ -63,7 +63,7 @@ struct YAMLReader {
         if let anchor = node.anchor {
             anchors[anchor] = Anchored(value: value, count: value.count, height: value.height)
         }
-        return Tree(value: value, location: place(of: node))
+        return ConfigurationTree(value: value, location: place(of: node))
     }
 
     /// A node's location, including the file index.
@@ -73,7 +73,7 @@ struct YAMLReader {
         return place
     }
 
-    private mutating func value(_ node: YAMLNode, path: String, depth: Int) -> Tree.Value {
+    private mutating func value(_ node: YAMLNode, path: String, depth: Int) -> ConfigurationTree.Value {
         switch node.content {
         case .tooDeep, .alias:
             tellDepth(path: path, at: place(of: node))
@@ -84,7 +84,7 @@ struct YAMLReader {
             return insertions.value(of: text, isPlain: isPlain, path: path, at: place(of: node), report: report)
         case .sequence(let elements):
             guard accepts(node, path: path) else { return .invalid }
-            var trees: [Tree] = []
+            var trees: [ConfigurationTree] = []
             for (index, element) in elements.enumerated() {
                 trees.append(tree(element, path: "\(path)[\(index)]", depth: depth + 1))
             }
@@ -96,10 +96,10 @@ struct YAMLReader {
     }
 
     /// Resolves an alias.
-    private mutating func value(named name: String, path: String, at place: SourceLocation, depth: Int) -> Tree.Value {
+    private mutating func value(named name: String, path: String, at place: SourceLocation, depth: Int) -> ConfigurationTree.Value {
         guard let anchored = anchors[name] else {
             report.add(
-                "no earlier anchor is named &\(Shown.line(name)); put text that begins with * in quotes",
+                "no earlier anchor is named &\(DiagnosticText.line(name)); put text that begins with * in quotes",
                 path: path,
                 at: place
             )
@@ -139,13 +139,13 @@ struct YAMLReader {
         case nil, "tag:yaml.org,2002:str", "tag:yaml.org,2002:seq", "tag:yaml.org,2002:map":
             return true
         case let tag?:
-            report.add("tags are not supported; remove \(Shown.text(tag))", path: path, at: place(of: node))
+            report.add("tags are not supported; remove \(DiagnosticText.text(tag))", path: path, at: place(of: node))
             return false
         }
     }
 }
 
-extension Tree.Value {
+extension ConfigurationTree.Value {
     /// The number of nodes, including this one.
     fileprivate var count: Int {
         switch self {

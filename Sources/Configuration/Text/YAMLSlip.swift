@@ -1,5 +1,5 @@
 /// A missing quote or space, which libyaml usually reports only several lines later.
-struct YAMLSlip {
+struct YAMLTypo {
     var message: String
     /// Where the character is missing, or where the unclosed string starts.
     var location: SourceLocation
@@ -53,7 +53,7 @@ struct YAMLSlip {
         }
         location = begin
         location.column += key.count + 1
-        message = "put a space after the colon of \(Shown.text("\(key):"))"
+        message = "put a space after the colon of \(DiagnosticText.text("\(key):"))"
     }
 
     private static func rest(of yaml: String, from place: SourceLocation) -> String {

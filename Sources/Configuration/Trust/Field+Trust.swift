@@ -1,4 +1,4 @@
-extension Field {
+extension ConfigurationValue {
     /// Whether the source of this value may set its key.
     var isKeyAllowed: Bool {
         let allowedKeys = sharedPart == nil ? report.allowedKeys : AllowedKeys.rollout

@@ -6,8 +6,8 @@ import NIOHTTP1
 /// File permissions control access to a Unix socket. A local TCP port is reachable by every user of the host, and by
 /// any web page in a local browser, including through DNS rebinding. Browser requests are therefore checked by their
 /// `Host` header, and commands also by their `Origin` header.
-struct AdminAdmission: Sendable {
-    private typealias Refusal = RouteTable.Refusal
+struct AdminAccessPolicy: Sendable {
+    private typealias Rejection = RouteTable.Rejection
 
     private let isSocket: Bool
     private let access: Configuration.AdminAccess
@@ -47,19 +47,19 @@ struct AdminAdmission: Sendable {
     /// Throws if the request is not allowed.
     ///
     /// `use` is the access level of its route.
-    func check(_ request: ControlRequest, _ use: RouteTable.Use) throws(RouteTable.Refusal) {
+    func check(_ request: ControlRequest, _ use: RouteTable.AccessLevel) throws(RouteTable.Rejection) {
         let isCommand = use == .command || use == .openCommand
         if isOfBrowser(request) { try checkBrowser(request, isCommand: isCommand) }
         guard !isSocket else { return }
         guard use != .rollout else { return try checkRollout(request) }
-        if isCommand, let commandsRefused { throw Refusal(.forbidden, commandsRefused) }
+        if isCommand, let commandsRefused { throw Rejection(.forbidden, commandsRefused) }
         if let tokens {
             guard use == .probe || use == .page || tokens.admit(request.headers["Authorization"]) else {
                 let message = "a token from this node's admin.token_file is required; pass it with --token-file"
-                throw Refusal(.unauthorized, message, headers: ["WWW-Authenticate": "Bearer realm=\"apus\""])
+                throw Rejection(.unauthorized, message, headers: ["WWW-Authenticate": "Bearer realm=\"apus\""])
             }
         } else if use == .command || use == .personal {
-            throw Refusal(
+            throw Rejection(
                 .forbidden,
                 "this \(isCommand ? "command" : "report") requires a Unix socket or a token: add a socket such as unix:/run/apus/admin.sock to "
                     + "admin.address, or set admin.token_file"
@@ -67,16 +67,16 @@ struct AdminAdmission: Sendable {
         }
     }
 
-    private func checkRollout(_ request: ControlRequest) throws(RouteTable.Refusal) {
+    private func checkRollout(_ request: ControlRequest) throws(RouteTable.Rejection) {
         guard let rolloutTokens else {
-            throw Refusal(
+            throw Rejection(
                 .forbidden,
                 "rollouts require a Unix socket or a rollout token: set rollout.token_file"
             )
         }
         guard rolloutTokens.admit(request.headers["Authorization"]) else {
             let message = "a token from this node's rollout.token_file is required; pass it with --token-file"
-            throw Refusal(.unauthorized, message, headers: ["WWW-Authenticate": "Bearer realm=\"apus rollouts\""])
+            throw Rejection(.unauthorized, message, headers: ["WWW-Authenticate": "Bearer realm=\"apus rollouts\""])
         }
     }
 
@@ -92,10 +92,10 @@ struct AdminAdmission: Sendable {
         }
     }
 
-    private func checkBrowser(_ request: ControlRequest, isCommand: Bool) throws(RouteTable.Refusal) {
+    private func checkBrowser(_ request: ControlRequest, isCommand: Bool) throws(RouteTable.Rejection) {
         let hosts = request.headers["Host"]
         guard hosts.count == 1, let host = hosts.first, isOwn(host) else {
-            throw Refusal(
+            throw Rejection(
                 .forbidden,
                 "browsers must use an IP address, localhost or a name in admin.hosts, not "
                     + "\"\(hosts.joined(separator: ", ").prefix(128))\""
@@ -104,7 +104,7 @@ struct AdminAdmission: Sendable {
         guard isCommand else { return }
         let origins = request.headers["Origin"]
         guard origins.count == 1, let origin = origins.first, isOwn(origin: origin, at: host) else {
-            throw Refusal(.forbidden, "cross-origin commands are not allowed; list trusted hosts in admin.hosts")
+            throw Rejection(.forbidden, "cross-origin commands are not allowed; list trusted hosts in admin.hosts")
         }
     }
 

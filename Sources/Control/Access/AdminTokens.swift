@@ -9,7 +9,7 @@ package final class AdminTokens: Sendable {
     ///
     /// - Parameter path: The file, which is read again on each reload.
     /// - Throws: ``TokenFile/LoadError``.
-    package init(path: String) throws(TokenFile.Fault) {
+    package init(path: String) throws(TokenFile.LoadError) {
         self.path = path
         self.tokens = Mutex(try Self.read(path))
     }
@@ -18,7 +18,7 @@ package final class AdminTokens: Sendable {
     ///
     /// - Returns: A closure that activates the new tokens.
     /// - Throws: ``TokenFile/LoadError``. The previous tokens stay valid.
-    package func readAnew() throws(TokenFile.Fault) -> @Sendable () -> Void {
+    package func readAnew() throws(TokenFile.LoadError) -> @Sendable () -> Void {
         let tokens = try Self.read(path)
         return { self.tokens.withLock { $0 = tokens } }
     }
@@ -41,7 +41,7 @@ package final class AdminTokens: Sendable {
         return difference == 0
     }
 
-    private static func read(_ path: String) throws(TokenFile.Fault) -> [[UInt8]] {
+    private static func read(_ path: String) throws(TokenFile.LoadError) -> [[UInt8]] {
         try TokenFile.read(at: path).map { Array($0.utf8) }
     }
 }

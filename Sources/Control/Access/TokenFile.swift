@@ -12,7 +12,7 @@ package enum TokenFile {
     private static let fileSizeMax = 1 << 20
 
     /// An unreadable or invalid token file.
-    package struct Fault: Error, Equatable, CustomStringConvertible {
+    package struct LoadError: Error, Equatable, CustomStringConvertible {
         /// A one-line message with the file, the line number if any, and a remedy.
         package var description: String
     }
@@ -22,36 +22,36 @@ package enum TokenFile {
     /// - Parameter path: The file's path.
     /// - Returns: At least one token. CLI commands send the first.
     /// - Throws: ``LoadError`` if the file is unreadable or invalid.
-    package static func read(at path: String) throws(Fault) -> [String] {
+    package static func read(at path: String) throws(LoadError) -> [String] {
         let bytes: [UInt8]
-        do throws(FileFailure) {
-            bytes = try NamedFile(path: path, sizeMax: fileSizeMax).bytes
+        do throws(FileReadError) {
+            bytes = try FileContents(path: path, sizeMax: fileSizeMax).bytes
         } catch {
             let remedy = if case .system = error { "" } else { "; specify a token file" }
-            throw Fault(description: "\(path): cannot be read: \(error.text)\(remedy)")
+            throw LoadError(description: "\(path): cannot be read: \(error.text)\(remedy)")
         }
         guard bytes.count <= fileSizeMax else {
-            throw Fault(description: "\(path): is larger than \(fileSizeMax >> 10) KiB; specify a token file")
+            throw LoadError(description: "\(path): is larger than \(fileSizeMax >> 10) KiB; specify a token file")
         }
         return try tokens(in: bytes, of: path)
     }
 
-    static func tokens(in bytes: [UInt8], of path: String) throws(Fault) -> [String] {
+    static func tokens(in bytes: [UInt8], of path: String) throws(LoadError) -> [String] {
         var tokens: [String] = []
         for (index, line) in bytes.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false).enumerated() {
             let text = trimmed(line)
             guard let first = text.first, first != UInt8(ascii: "#") else { continue }
             guard text.count <= sizeMax, text.allSatisfy({ (0x21...0x7E).contains($0) }) else {
                 let rule = "a token must be 1 to \(sizeMax) printable ASCII characters without spaces"
-                throw Fault(description: "\(path):\(index + 1): \(rule), one per line")
+                throw LoadError(description: "\(path):\(index + 1): \(rule), one per line")
             }
             tokens.append(String(decoding: text, as: UTF8.self))
         }
         guard !tokens.isEmpty else {
-            throw Fault(description: "\(path): contains no token; generate one with apus keygen")
+            throw LoadError(description: "\(path): contains no token; generate one with apus keygen")
         }
         guard tokens.count <= countMax else {
-            throw Fault(description: "\(path): must have at most \(countMax) tokens, got \(tokens.count)")
+            throw LoadError(description: "\(path): must have at most \(countMax) tokens, got \(tokens.count)")
         }
         return tokens
     }

@@ -1,7 +1,7 @@
 import HTTPWire
 
 /// A complete HTTP response to a request sent with `Connection: close`.
-struct AdminAnswer {
+struct AdminResponse {
     var status: Int
     var body: [UInt8]
 

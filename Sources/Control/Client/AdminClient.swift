@@ -36,14 +36,14 @@ package struct AdminClient: Sendable {
     package func pools() throws(AdminClientError) -> [PoolReport] { try poolsWithFaults().pools }
 
     /// Returns the pools, and the errors of configuration sources other than the main file.
-    package func poolsWithFaults() throws(AdminClientError) -> (pools: [PoolReport], faults: [OriginFault]) {
+    package func poolsWithFaults() throws(AdminClientError) -> (pools: [PoolReport], faults: [OriginDiagnostic]) {
         let document = try decode(PoolsDocument.self, from: get("/v1/pools"))
         return (document.pools, document.faults ?? [])
     }
 
     /// Fetches `/v1/cluster`, the state and traffic of the whole cluster.
-    package func cluster() throws(AdminClientError) -> Overview {
-        try decode(Overview.self, from: get("/v1/cluster"))
+    package func cluster() throws(AdminClientError) -> ClusterOverview {
+        try decode(ClusterOverview.self, from: get("/v1/cluster"))
     }
 
     /// Sets or clears a backend's weight or drain override.
@@ -51,9 +51,9 @@ package struct AdminClient: Sendable {
     /// - Parameter command: The change. The node validates the names.
     /// - Returns: The backend's new state on the node, and whether the override was persisted.
     /// - Throws: ``AdminClientError``.
-    package func send(_ command: BackendCommand) throws(AdminClientError) -> CommandedBackend {
+    package func send(_ command: BackendCommand) throws(AdminClientError) -> BackendCommandResponse {
         let path = BackendPath(pool: command.pool, backend: command.backend).text
-        return try decode(CommandedBackend.self, from: put(path, CommandBody.bytes(command)))
+        return try decode(BackendCommandResponse.self, from: put(path, CommandBody.bytes(command)))
     }
 
     /// Drains or undrains the node and returns its new status.
@@ -67,18 +67,18 @@ package struct AdminClient: Sendable {
     }
 
     /// Fetches `/v1/additions`, the backends that operators added to or removed from pools.
-    package func additions() throws(AdminClientError) -> [AdditionReport] {
-        try decode(AdditionsDocument.self, from: get("/v1/additions")).additions
+    package func additions() throws(AdminClientError) -> [BackendListOverrideReport] {
+        try decode(BackendListOverridesDocument.self, from: get("/v1/additions")).additions
     }
 
     /// Fetches `/v1/decisions`, the active backend overrides.
-    package func decisions() throws(AdminClientError) -> [DecisionReport] {
-        try decode(DecisionsDocument.self, from: get("/v1/decisions")).decisions
+    package func decisions() throws(AdminClientError) -> [OverrideReport] {
+        try decode(OverridesDocument.self, from: get("/v1/decisions")).decisions
     }
 
     /// Removes all overrides of a backend.
     package func takeBack(pool: String, backend: String) throws(AdminClientError) {
-        let body = DecisionRoutes.bytes(pool: pool, backend: backend)
+        let body = OverrideRoutes.bytes(pool: pool, backend: backend)
         _ = try self.body(of: exchange(command: "DELETE", "/v1/decisions", body))
     }
 
@@ -96,27 +96,27 @@ package struct AdminClient: Sendable {
     /// - Parameter command: The change. The node validates the names.
     /// - Returns: The resulting override, and whether it was persisted.
     /// - Throws: ``AdminClientError``.
-    package func send(_ command: AdditionCommand) throws(AdminClientError) -> CommandedAddition {
-        let body = AdditionBody.bytes(command)
+    package func send(_ command: BackendListCommand) throws(AdminClientError) -> BackendListResponse {
+        let body = BackendListCommandBody.bytes(command)
         let answer =
             switch command.change {
-            case .add: try exchange(command: "POST", ListPath.text(command.pool), body)
+            case .add: try exchange(command: "POST", BackendListPath.text(command.pool), body)
             case .remove:
                 try exchange(command: "DELETE", BackendPath(pool: command.pool, backend: command.backend).text, body)
             }
-        return try decode(CommandedAddition.self, from: self.body(of: answer))
+        return try decode(BackendListResponse.self, from: self.body(of: answer))
     }
 
     /// Runs a connectivity check between all members, which takes a few seconds.
     ///
     /// - Returns: The raw JSON and the decoded report.
     /// - Throws: ``AdminClientError``, with `rejected` if the node is not in a cluster.
-    package func checkMembers() throws(AdminClientError) -> (json: [UInt8], report: PathsReport) {
+    package func checkMembers() throws(AdminClientError) -> (json: [UInt8], report: ConnectivityReport) {
         let json = try body(of: exchange(command: "POST", "/v1/members/check", "{}"))
-        return (json, try decode(PathsReport.self, from: json))
+        return (json, try decode(ConnectivityReport.self, from: json))
     }
 
-    package enum ReloadAnswer: Sendable, Equatable {
+    package enum ReloadResponse: Sendable, Equatable {
         /// The configuration was applied.
         ///
         /// Carries the node's new status.
@@ -129,7 +129,7 @@ package struct AdminClient: Sendable {
     ///
     /// - Returns: The result of the reload.
     /// - Throws: ``AdminClientError``, with `rejected` if the node cannot reload now.
-    package func reload() throws(AdminClientError) -> ReloadAnswer {
+    package func reload() throws(AdminClientError) -> ReloadResponse {
         let answer = try exchange(command: "POST", "/v1/reload", "{}")
         if answer.status == 422, let document = try? JSONDocument.decode(ErrorDocument.self, from: answer.body),
             let reasons = document.error.reasons
@@ -175,7 +175,7 @@ package struct AdminClient: Sendable {
     ///   - json: The request body, if any.
     /// - Returns: The unmodified response, whatever its status.
     /// - Throws: ``AdminClientError`` if no response arrives.
-    func pass(_ method: String, _ target: String, _ json: String?) throws(AdminClientError) -> AdminAnswer {
+    func pass(_ method: String, _ target: String, _ json: String?) throws(AdminClientError) -> AdminResponse {
         if let json { return try exchange(command: method, target, json) }
         return try exchange(
             "\(method) \(target) HTTP/1.1\r\nHost: apus\r\n\(authorization)Accept: */*\r\nConnection: close\r\n\r\n"
@@ -186,14 +186,14 @@ package struct AdminClient: Sendable {
         command method: String,
         _ path: String,
         _ json: String
-    ) throws(AdminClientError) -> AdminAnswer {
+    ) throws(AdminClientError) -> AdminResponse {
         try exchange(
             "\(method) \(path) HTTP/1.1\r\nHost: apus\r\n\(authorization)Accept: */*\r\n"
                 + "Content-Type: application/json\r\nContent-Length: \(json.utf8.count)\r\nConnection: close\r\n\r\n\(json)"
         )
     }
 
-    private func exchange(_ request: String) throws(AdminClientError) -> AdminAnswer {
+    private func exchange(_ request: String) throws(AdminClientError) -> AdminResponse {
         do {
             let socket = try BlockingSocket(to: endpoint, timeout: timeout)
             try socket.send(Array(request.utf8))
@@ -204,10 +204,10 @@ package struct AdminClient: Sendable {
                 bytes += more
                 guard bytes.count <= Self.answerSizeMax else { throw invalid("the response is too large") }
             }
-            return try AdminAnswer(bytes)
+            return try AdminResponse(bytes)
         } catch let failure as BlockingSocket.Failure {
             throw .unreachable(address: endpoint.text, reason: failure.text)
-        } catch let failure as AdminAnswer.Failure {
+        } catch let failure as AdminResponse.Failure {
             throw invalid(failure.text)
         } catch let error as AdminClientError {
             throw error
@@ -216,7 +216,7 @@ package struct AdminClient: Sendable {
         }
     }
 
-    private func body(of answer: AdminAnswer) throws(AdminClientError) -> [UInt8] {
+    private func body(of answer: AdminResponse) throws(AdminClientError) -> [UInt8] {
         guard answer.status == 200 else {
             let document = try? JSONDocument.decode(ErrorDocument.self, from: answer.body)
             throw .refused(status: answer.status, message: document?.error.message ?? "no reason given")

@@ -59,7 +59,7 @@ package struct BansDocument: Sendable, Equatable, JSONRecord {
 }
 
 /// An operator's request to ban, rate-limit or unban a client.
-package struct BanOrder: Sendable, Equatable {
+package struct BanRequest: Sendable, Equatable {
     package var client: String
     /// The ban's duration.
     ///
@@ -75,10 +75,10 @@ package struct BanOrder: Sendable, Equatable {
 }
 
 /// Lists bans and executes ban commands for the admin API.
-package protocol BanDesk: Sendable {
+package protocol BanAdmin: Sendable {
     /// Returns the newest bans, or those of one client.
     ///
     /// Returns nil if `client` is not an address, network or key.
     func report(client: String?, most: Int) async -> BansDocument?
-    func carryOut(_ order: BanOrder) async -> CommandOutcome
+    func carryOut(_ order: BanRequest) async -> CommandOutcome
 }

@@ -7,12 +7,12 @@ enum BanRoutes {
     static let path = "/v1/bans"
     private static let sample = #"{"client": "192.0.2.7", "expires": "1h"}"#
 
-    static func all(_ desk: any BanDesk) -> [RouteTable.Entry] {
+    static func all(_ desk: any BanAdmin) -> [RouteTable.Entry] {
         let list = RouteTable.Entry(method: .GET, path: .exactly(path), use: .personal) { request in
             let query = try Query(request.query, keys: ["client", "most"])
             let most = min(query["most"].flatMap { Int($0) } ?? 1_000, 50_000)
             guard let report = await desk.report(client: query["client"], most: max(0, most)) else {
-                throw RouteTable.Refusal(
+                throw RouteTable.Rejection(
                     .badRequest,
                     "client must be an address, a network or a key from the ban list"
                 )
@@ -32,14 +32,14 @@ enum BanRoutes {
             }
     }
 
-    private static func order(_ request: ControlRequest) throws(CommandBody.Problem) -> BanOrder {
+    private static func order(_ request: ControlRequest) throws(CommandBody.ParseError) -> BanRequest {
         let isBan = request.method == .POST
         let keys = isBan ? ["client", "expires", "limit", "reason", "from"] : ["client"]
         let object = try CommandBody.read(request.body, keys: keys, sample: sample)
         guard case .text(let client)? = object["client"] else {
             throw .init(message: "client is missing; send an object such as \(sample)")
         }
-        var order = BanOrder(
+        var order = BanRequest(
             client: client,
             duration: isBan ? try CommandBody.expiry(object["expires"] ?? .text("1h")) : nil
         )
@@ -85,11 +85,11 @@ extension AdminClient {
 
     /// The request path that lists the newest bans, or those of one client.
     package static func bansPath(client: String?, most: Int) -> String {
-        "\(BanRoutes.path)?most=\(most)" + (client.map { "&client=\(PathName.encoded($0))" } ?? "")
+        "\(BanRoutes.path)?most=\(most)" + (client.map { "&client=\(AdminPathSegment.encoded($0))" } ?? "")
     }
 
     /// Sends a ban request and returns the client's resulting bans.
-    package func send(_ order: BanOrder) throws(AdminClientError) -> BansDocument {
+    package func send(_ order: BanRequest) throws(AdminClientError) -> BansDocument {
         guard let duration = order.duration else {
             return try send("DELETE", BanRoutes.path, BanRoutes.Body(client: order.client))
         }
@@ -104,7 +104,7 @@ extension AdminClient {
     }
 }
 
-extension ReportText {
+extension ReportFormatter {
     /// The lines of `apus bans`; `now` is the time in seconds since 1970.
     package static func bans(_ report: BansDocument, now: Double) -> [String] {
         var table = TextTable([

@@ -1,7 +1,7 @@
 import Base
 package import Statistics
 
-extension ReportText {
+extension ReportFormatter {
     /// A line of `apus tail`; its time is UTC.
     package static func line(of request: RequestRecord) -> String {
         func digits(_ number: UInt64, _ width: Int) -> String {
@@ -17,7 +17,7 @@ extension ReportText {
             request.pool.map { "-> " + $0 + (request.backend.map { "/\($0)" } ?? "") },
             request.reason.map { "(\($0))" },
         ]
-        return PlainText.of(words.compactMap(\.self).filter { !$0.isEmpty }.joined(separator: " "))
+        return TextSanitizer.of(words.compactMap(\.self).filter { !$0.isEmpty }.joined(separator: " "))
     }
 
     /// Formats a request as a JSON line, including the line feed.
@@ -39,7 +39,7 @@ extension ReportText {
             for row in list.rows {
                 table.add([
                     "\(row.requests)", row.failures.map { "\($0)" } ?? "",
-                    PlainText.of(row.name, bytesMax: columns - 22),
+                    TextSanitizer.of(row.name, bytesMax: columns - 22),
                 ])
             }
             return table.lines

@@ -5,16 +5,16 @@ import Statistics
 
 /// `/v1/requests` and `/v1/top`.
 enum RequestRoutes {
-    private typealias Refusal = RouteTable.Refusal
+    private typealias Rejection = RouteTable.Rejection
 
     static let paths = (requests: "/v1/requests", top: "/v1/top")
 
-    static func all(_ desk: any RequestDesk) -> [RouteTable.Entry] {
+    static func all(_ desk: any RequestInspector) -> [RouteTable.Entry] {
         [
             .init(method: .GET, path: .exactly(paths.requests), use: .personal) { request in
                 let sample = await desk.requests(try filter(request.query))
                 guard !sample.isRefused else {
-                    throw Refusal(.serviceUnavailable, "too many clients are tailing requests; stop one")
+                    throw Rejection(.serviceUnavailable, "too many clients are tailing requests; stop one")
                 }
                 return try .json(sample)
             },
@@ -25,23 +25,23 @@ enum RequestRoutes {
         ]
     }
 
-    private static func filter(_ text: String) throws(RouteTable.Refusal) -> RequestFilter {
+    private static func filter(_ text: String) throws(RouteTable.Rejection) -> RequestFilter {
         let query = try Query(text, keys: ["watch", "pool", "status", "path", "client", "slower"])
         guard let watch = query["watch"].flatMap({ UInt64($0) }) else {
-            throw Refusal(.badRequest, "watch must be a number of your choice, the same in each poll")
+            throw Rejection(.badRequest, "watch must be a number of your choice, the same in each poll")
         }
         var filter = RequestFilter()
         (filter.watch, filter.pool, filter.path, filter.client) = (watch, query["pool"], query["path"], query["client"])
         if let client = filter.client, IPNetwork(client) == nil {
-            throw Refusal(.badRequest, "client must be an address, or a network such as 192.0.2.0/24")
+            throw Rejection(.badRequest, "client must be an address, or a network such as 192.0.2.0/24")
         }
-        if filter.path?.hasPrefix("/") == false { throw Refusal(.badRequest, "path must begin with /") }
+        if filter.path?.hasPrefix("/") == false { throw Rejection(.badRequest, "path must begin with /") }
         if let status = query["status"]?.lowercased() {
             let ends = status.split(separator: "-")
             guard (1...2).contains(ends.count), let low = ends.first.flatMap({ Int($0.replacing("x", with: "0")) }),
                 let high = ends.last.flatMap({ Int($0.replacing("x", with: "9")) }), low <= high, high <= 999
             else {
-                throw Refusal(
+                throw Rejection(
                     .badRequest,
                     "status must be a code such as 404, a class such as 5xx, or a range such as 400-599"
                 )
@@ -50,7 +50,7 @@ enum RequestRoutes {
         }
         if let slower = query["slower"] {
             guard let time = Duration(text: slower), time <= .seconds(86_400) else {
-                throw Refusal(.badRequest, "slower must be a duration such as 250ms, up to 24h")
+                throw Rejection(.badRequest, "slower must be a duration such as 250ms, up to 24h")
             }
             filter.microseconds = time.nanoseconds / 1_000
         }
@@ -61,7 +61,7 @@ enum RequestRoutes {
 extension AdminClient {
     /// Builds the `/v1/requests` path, omitting query parameters that have no value.
     package static func requestsPath(_ query: KeyValuePairs<String, String?>) -> String {
-        let pairs = query.compactMap { key, value in value.map { "\(key)=\(PathName.encoded($0))" } }
+        let pairs = query.compactMap { key, value in value.map { "\(key)=\(AdminPathSegment.encoded($0))" } }
         return RequestRoutes.paths.requests + "?" + pairs.joined(separator: "&")
     }
 

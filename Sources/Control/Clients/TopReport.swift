@@ -32,7 +32,7 @@ package struct TopReport: Sendable, Equatable, Codable {
     }
 
     /// The window length in minutes, including the current one.
-    package var minutes = TopMinutes.count
+    package var minutes = TopTrafficHistory.count
     package var requests: Int
     package var clients: List
     package var paths: List
@@ -43,7 +43,7 @@ package struct TopReport: Sendable, Equatable, Codable {
     private enum CodingKeys: String, CodingKey { case minutes, requests, clients, paths, failures, missing }
 
     /// Creates a report with at most `most` rows per list.
-    package init(_ top: TopMinutes, missing: [String], most: Int) {
+    package init(_ top: TopTrafficHistory, missing: [String], most: Int) {
         let sum = top.minutes.reduce(into: TopTraffic()) { $0.add($1) }
         (requests, self.missing) = (sum.requests, missing)
         (clients, paths, failures) = (
@@ -57,7 +57,7 @@ package struct TopReport: Sendable, Equatable, Codable {
 }
 
 /// Provides request samples and top lists for the whole cluster.
-package protocol RequestDesk: Sendable {
+package protocol RequestInspector: Sendable {
     /// Returns the requests that matched since the last poll with this filter.
     ///
     /// The first poll starts the watch.

@@ -3,24 +3,24 @@ import ApusConfiguration
 /// Encodes and decodes the bodies of requests that add or remove a backend.
 ///
 /// `POST /v1/pools/{pool}/backends` adds one, `DELETE /v1/pools/{pool}/backends/{backend}` removes one.
-enum AdditionBody {
+enum BackendListCommandBody {
     private static let sample = #"{"address": "10.0.1.10:8000"}"#
     private static let weights = 0...256
 
     /// The body of the command that adds a backend.
-    static func addition(_ bytes: [UInt8], to pool: String) throws(CommandBody.Problem) -> AdditionCommand {
+    static func addition(_ bytes: [UInt8], to pool: String) throws(CommandBody.ParseError) -> BackendListCommand {
         let object = try CommandBody.read(bytes, keys: ["address", "weight", "expires"], sample: sample)
         guard case .text(let address)? = object["address"] else {
-            throw CommandBody.Problem(message: "address is missing; send an object such as \(sample)")
+            throw CommandBody.ParseError(message: "address is missing; send an object such as \(sample)")
         }
         var weight: Int?
         if let value = object["weight"] {
             guard case .integer(let number) = value, weights.contains(number) else {
-                throw CommandBody.Problem(message: "weight must be 0 to 256")
+                throw CommandBody.ParseError(message: "weight must be 0 to 256")
             }
             weight = number
         }
-        return AdditionCommand(
+        return BackendListCommand(
             pool: pool,
             backend: address,
             change: .add(weight: weight),
@@ -29,9 +29,9 @@ enum AdditionBody {
     }
 
     /// The body of the command that removes a backend; it may be missing.
-    static func removal(_ bytes: [UInt8], of path: BackendPath) throws(CommandBody.Problem) -> AdditionCommand {
+    static func removal(_ bytes: [UInt8], of path: BackendPath) throws(CommandBody.ParseError) -> BackendListCommand {
         let object = bytes.isEmpty ? [:] : try CommandBody.read(bytes, keys: ["expires"], sample: #"{"expires": "1h"}"#)
-        return AdditionCommand(
+        return BackendListCommand(
             pool: path.pool,
             backend: path.backend,
             change: .remove,
@@ -40,14 +40,14 @@ enum AdditionBody {
     }
 
     /// Encodes a command as a JSON request body.
-    static func bytes(_ command: AdditionCommand) -> String {
+    static func bytes(_ command: BackendListCommand) -> String {
         var body = Body(expires: command.expires?.text)
         if case .add(let weight) = command.change { (body.address, body.weight) = (command.backend, weight) }
         // The object contains only strings and a number, so encoding cannot fail.
         return String(decoding: (try? JSONDocument.encode(body)) ?? [], as: UTF8.self)
     }
 
-    private static func expiry(in object: [String: JSONValue]) throws(CommandBody.Problem) -> Duration? {
+    private static func expiry(in object: [String: JSONValue]) throws(CommandBody.ParseError) -> Duration? {
         guard let value = object["expires"] else { return nil }
         return try CommandBody.expiry(value)
     }

@@ -1,5 +1,5 @@
 /// A cluster-wide command that adds a backend to a pool or removes one.
-package struct AdditionCommand: Sendable, Equatable {
+package struct BackendListCommand: Sendable, Equatable {
     package var pool: String
     /// The backend's address.
     ///
@@ -26,9 +26,9 @@ package struct AdditionCommand: Sendable, Equatable {
 }
 
 /// The result of adding or removing a backend.
-package enum AdditionOutcome: Sendable, Equatable {
+package enum BackendListOutcome: Sendable, Equatable {
     /// The change is applied on this node and is propagating to the others.
-    case done(CommandedAddition)
+    case done(BackendListResponse)
     /// The address is invalid (400).
     case bad(String)
     /// The pool or the backend does not exist (404).
@@ -40,11 +40,11 @@ package enum AdditionOutcome: Sendable, Equatable {
 }
 
 /// The response to a request that adds or removes a backend.
-package struct CommandedAddition: Codable, Sendable, Equatable {
+package struct BackendListResponse: Codable, Sendable, Equatable {
     package var pool: String
     package var address: String
     /// The backend's current override, or nil if the pool's configuration applies.
-    package var addition: AdditionReport?
+    package var addition: BackendListOverrideReport?
     /// The reason the change could not be saved to disk, in which case a restart may undo it.
     package var notKept: String?
     /// Members whose release is too old to support the command, and which ignore it.
@@ -53,7 +53,7 @@ package struct CommandedAddition: Codable, Sendable, Equatable {
     package init(
         pool: String,
         address: String,
-        addition: AdditionReport?,
+        addition: BackendListOverrideReport?,
         notKept: String? = nil,
         earlierReleases: [String] = []
     ) {

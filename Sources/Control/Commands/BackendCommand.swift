@@ -19,7 +19,7 @@ package struct BackendCommand: Sendable, Equatable {
         case drain(Bool)
 
         /// The kind of change as shown in override reports.
-        var reported: DecisionReport.Change { if case .weight = self { .weight } else { .drain } }
+        var reported: OverrideReport.Change { if case .weight = self { .weight } else { .drain } }
 
         /// Whether the change clears an override, in which case it cannot expire.
         var isReset: Bool { self == .weight(nil) || self == .drain(false) }

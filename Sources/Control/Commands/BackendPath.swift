@@ -18,10 +18,10 @@ struct BackendPath: Equatable {
     /// Parses a path, or returns nil if it is not a backend path.
     ///
     /// Throws ``CommandBody/ParseError`` if the names are not percent-encoded UTF-8.
-    init?(_ path: String) throws(CommandBody.Problem) {
+    init?(_ path: String) throws(CommandBody.ParseError) {
         guard let (pool, backend) = Self.parts(of: path) else { return nil }
-        guard let pool = PathName.decoded(pool), let backend = PathName.decoded(backend) else {
-            throw PathName.problem
+        guard let pool = AdminPathSegment.decoded(pool), let backend = AdminPathSegment.decoded(backend) else {
+            throw AdminPathSegment.problem
         }
         self.init(pool: pool, backend: backend)
     }
@@ -30,7 +30,7 @@ struct BackendPath: Equatable {
     static func matches(_ path: String) -> Bool { parts(of: path) != nil }
 
     var text: String {
-        Self.prefix + PathName.encoded(pool) + Self.middle + PathName.encoded(backend)
+        Self.prefix + AdminPathSegment.encoded(pool) + Self.middle + AdminPathSegment.encoded(backend)
     }
 
     private static func parts(of path: String) -> (pool: Substring, backend: Substring)? {

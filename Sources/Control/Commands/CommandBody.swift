@@ -5,7 +5,7 @@ import ApusConfiguration
 /// Parsing is strict, because a misspelled key would leave a backend in use that the operator believes is drained.
 enum CommandBody {
     /// An invalid request body, which results in a 400.
-    struct Problem: Error, Equatable {
+    struct ParseError: Error, Equatable {
         var message: String
     }
 
@@ -16,7 +16,7 @@ enum CommandBody {
     private static let expiries = Duration.seconds(1)...Duration.seconds(8_760 * 3_600)
 
     /// The body of `PUT /v1/pools/{pool}/backends/{backend}`.
-    static func command(_ bytes: [UInt8], about path: BackendPath) throws(Problem) -> BackendCommand {
+    static func command(_ bytes: [UInt8], about path: BackendPath) throws(ParseError) -> BackendCommand {
         let object = try read(
             bytes,
             keys: ["weight", "drain", "expires", "keep"],
@@ -26,33 +26,33 @@ enum CommandBody {
         switch (object["weight"], object["drain"]) {
         case (let value?, nil): change = .weight(try weight(value))
         case (nil, let value?): change = .drain(try truth(value, key: "drain"))
-        default: throw Problem(message: "must have exactly one of weight and drain")
+        default: throw ParseError(message: "must have exactly one of weight and drain")
         }
         var command = BackendCommand(pool: path.pool, backend: path.backend, change: change)
         guard !change.isReset || object["expires"] == nil && object["keep"] == nil else {
-            throw Problem(
+            throw ParseError(
                 message: "expires and keep require a weight or drain: true; omit them when clearing an override"
             )
         }
         if let value = object["expires"] { command.expires = try expiry(value) }
         if let value = object["keep"] { command.isKept = try truth(value, key: "keep") }
         guard command.expires == nil || !command.isKept else {
-            throw Problem(message: "expires and keep are mutually exclusive")
+            throw ParseError(message: "expires and keep are mutually exclusive")
         }
         return command
     }
 
     /// The body of `PUT /v1/node`: whether to drain.
-    static func drain(_ bytes: [UInt8]) throws(Problem) -> Bool {
+    static func drain(_ bytes: [UInt8]) throws(ParseError) -> Bool {
         let sample = #"{"drain": true}"#
         guard let value = try read(bytes, keys: ["drain"], sample: sample)["drain"] else {
-            throw Problem(message: "must be an object such as \(sample)")
+            throw ParseError(message: "must be an object such as \(sample)")
         }
         return try truth(value, key: "drain")
     }
 
     /// Checks that a body is empty or an empty object.
-    static func checkEmpty(_ bytes: [UInt8]) throws(Problem) {
+    static func checkEmpty(_ bytes: [UInt8]) throws(ParseError) {
         if !bytes.isEmpty { _ = try read(bytes, keys: [], sample: "{}") }
     }
 
@@ -73,18 +73,18 @@ enum CommandBody {
     /// Parses an object and rejects unknown keys.
     ///
     /// `sample` is the example shown in errors.
-    static func read(_ bytes: [UInt8], keys: [String], sample: String) throws(Problem) -> [String: JSONValue] {
+    static func read(_ bytes: [UInt8], keys: [String], sample: String) throws(ParseError) -> [String: JSONValue] {
         let value: JSONValue
         do {
             value = try JSONDocument.decode(JSONValue.self, from: bytes)
         } catch {
-            throw Problem(message: "the body is not valid JSON; send an object such as \(sample)")
+            throw ParseError(message: "the body is not valid JSON; send an object such as \(sample)")
         }
         guard case .object(let object) = value else {
-            throw Problem(message: "must be an object such as \(sample)")
+            throw ParseError(message: "must be an object such as \(sample)")
         }
         if let unknown = object.keys.filter({ !keys.contains($0) }).min() {
-            throw Problem(
+            throw ParseError(
                 message: "unknown key \"\(unknown.prefix(64))\"; "
                     + (keys.isEmpty ? "no keys are allowed" : "known keys are \(keys.joined(separator: ", "))")
             )
@@ -92,24 +92,24 @@ enum CommandBody {
         return object
     }
 
-    private static func weight(_ value: JSONValue) throws(Problem) -> Int? {
+    private static func weight(_ value: JSONValue) throws(ParseError) -> Int? {
         switch value {
         case .null: return nil
         case .integer(let weight) where weights.contains(weight): return weight
-        default: throw Problem(message: "weight must be 0 to 256, or null for the configured one")
+        default: throw ParseError(message: "weight must be 0 to 256, or null for the configured one")
         }
     }
 
-    private static func truth(_ value: JSONValue, key: String) throws(Problem) -> Bool {
-        guard case .truth(let value) = value else { throw Problem(message: "\(key) must be true or false") }
+    private static func truth(_ value: JSONValue, key: String) throws(ParseError) -> Bool {
+        guard case .truth(let value) = value else { throw ParseError(message: "\(key) must be true or false") }
         return value
     }
 
     /// Parses the `expires` duration.
-    static func expiry(_ value: JSONValue) throws(Problem) -> Duration {
+    static func expiry(_ value: JSONValue) throws(ParseError) -> Duration {
         guard case .text(let text) = value, let duration = Duration(text: text), expiries.contains(duration) else {
             let range = "\(expiries.lowerBound.text) to \(expiries.upperBound.text)"
-            throw Problem(message: "expires must be a duration such as \"30m\" or \"1h\", \(range)")
+            throw ParseError(message: "expires must be a duration such as \"30m\" or \"1h\", \(range)")
         }
         return duration
     }

@@ -1,7 +1,7 @@
 package import Statistics
 
 /// The response to a weight or drain command.
-package struct CommandedBackend: Codable, Sendable, Equatable {
+package struct BackendCommandResponse: Codable, Sendable, Equatable {
     package var pool: String
     /// The backend's current state, or nil if it no longer exists.
     package var backend: BackendReport?

@@ -1,16 +1,16 @@
 /// The admin API path `/v1/pools/{pool}/backends`, percent-encoded by ``PathName``.
-enum ListPath {
+enum BackendListPath {
     private static let prefix = "/v1/pools/"
     private static let suffix = "/backends"
 
     /// Whether a path matches the pattern, without validating the name.
     static func matches(_ path: String) -> Bool { part(of: path) != nil }
 
-    static func text(_ pool: String) -> String { prefix + PathName.encoded(pool) + suffix }
+    static func text(_ pool: String) -> String { prefix + AdminPathSegment.encoded(pool) + suffix }
 
     /// The pool's name in a path that matches.
-    static func pool(in path: String) throws(CommandBody.Problem) -> String {
-        guard let name = part(of: path).flatMap(PathName.decoded) else { throw PathName.problem }
+    static func pool(in path: String) throws(CommandBody.ParseError) -> String {
+        guard let name = part(of: path).flatMap(AdminPathSegment.decoded) else { throw AdminPathSegment.problem }
         return name
     }
 

@@ -5,10 +5,10 @@ enum MemberPath {
     /// Whether a path matches the pattern, without validating the name.
     static func matches(_ path: String) -> Bool { path.hasPrefix(prefix) && path.count > prefix.count }
 
-    static func text(_ name: String) -> String { prefix + PathName.encoded(name) }
+    static func text(_ name: String) -> String { prefix + AdminPathSegment.encoded(name) }
 
-    static func name(in path: String) throws(CommandBody.Problem) -> String {
-        guard let name = PathName.decoded(path.dropFirst(prefix.count)) else { throw PathName.problem }
+    static func name(in path: String) throws(CommandBody.ParseError) -> String {
+        guard let name = AdminPathSegment.decoded(path.dropFirst(prefix.count)) else { throw AdminPathSegment.problem }
         return name
     }
 }

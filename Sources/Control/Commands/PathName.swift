@@ -1,12 +1,12 @@
 import Base
 
 /// Percent-encodes and decodes names in admin API paths.
-enum PathName {
+enum AdminPathSegment {
     /// The error for a path with invalid percent-encoding.
-    static let problem = CommandBody.Problem(message: "the path must be UTF-8, percent-encoded (%25 for %)")
+    static let problem = CommandBody.ParseError(message: "the path must be UTF-8, percent-encoded (%25 for %)")
 
     /// Percent-encodes everything except letters, digits and `-._~`.
-    static func encoded(_ name: String) -> String { PercentText.escaped(name.utf8) }
+    static func encoded(_ name: String) -> String { PercentEncoding.escaped(name.utf8) }
 
     /// Decodes a name, or returns nil if it is not percent-encoded UTF-8.
     static func decoded(_ text: Substring) -> String? {

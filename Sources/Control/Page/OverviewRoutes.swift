@@ -4,34 +4,34 @@ import Statistics
 import Synchronization
 
 /// The routes of the dashboard and its data: `/`, `/v1/cluster`, `/v1/cluster/history` and `/v1/cluster/events`.
-enum OverviewRoutes {
-    private typealias Refusal = RouteTable.Refusal
+enum DashboardRoutes {
+    private typealias Rejection = RouteTable.Rejection
 
     /// The maximum number of event stream clients.
     ///
     /// Each one makes the node query the cluster once per second.
     private static let watchersMax = 32
 
-    static func all(_ sources: ControlSources) -> [RouteTable.Entry] {
+    static func all(_ sources: AdminHandlers) -> [RouteTable.Entry] {
         let watchers = WatcherSlots(max: watchersMax)
-        let files = PageFile.all.map { file in
+        let files = DashboardAsset.all.map { file in
             RouteTable.Entry(method: .GET, path: .exactly(file.path), use: .page) { _ in .page(file) }
         }
         return files + [
             .init(method: .GET, path: .exactly("/v1/cluster"), use: .report) { try await overview($0, sources) },
             .init(method: .GET, path: .exactly("/v1/cluster/history"), use: .report) { request in
                 let query = try Query(request.query, keys: ["member", "pool", "backend", "after"])
-                let question = CourseQuestion(
+                let question = TimeSeriesQuery(
                     member: query["member"],
                     backend: try backend(query),
                     after: query["after"].flatMap { UInt64($0) } ?? 0
                 )
-                return try .json(CoursesDocument(await sources.courses(question)))
+                return try .json(TimeSeriesDocument(await sources.courses(question)))
             },
             .init(method: .GET, path: .exactly("/v1/cluster/events"), use: .report) { request in
                 try checkSite(request)
                 guard let place = watchers.take() else {
-                    throw Refusal(.serviceUnavailable, "\(watchersMax) dashboards are open on this node; close one")
+                    throw Rejection(.serviceUnavailable, "\(watchersMax) dashboards are open on this node; close one")
                 }
                 let first = try await overview(request, sources)
                 return .events(first) {
@@ -43,32 +43,32 @@ enum OverviewRoutes {
         ]
     }
 
-    private static func overview(_ request: ControlRequest, _ sources: ControlSources) async throws -> ControlResponse {
+    private static func overview(_ request: ControlRequest, _ sources: AdminHandlers) async throws -> ControlResponse {
         let query = try Query(request.query, keys: ["member", "pool"])
         let pools = query.all("pool")
         // No pool has an empty name, so `pool=` selects no backends.
-        let question = OverviewQuestion(member: query["member"], pools: pools.isEmpty ? nil : Set(pools))
+        let question = OverviewQuery(member: query["member"], pools: pools.isEmpty ? nil : Set(pools))
         guard var overview = await sources.overview(question) else {
-            throw Refusal(.notFound, "no member is named \"\(question.member?.prefix(64) ?? "")\"")
+            throw Rejection(.notFound, "no member is named \"\(question.member?.prefix(64) ?? "")\"")
         }
         overview.commandsRefused = request.commandsRefused
         if request.showsPeople, sources.requests != nil { overview.showsPeople = true }
         return try .json(overview)
     }
 
-    private static func backend(_ query: Query) throws(RouteTable.Refusal) -> TallySubject? {
+    private static func backend(_ query: Query) throws(RouteTable.Rejection) -> TrafficSubject? {
         switch (query["pool"], query["backend"]) {
         case (nil, nil): return nil
-        case (let pool?, let backend?): return TallySubject(.backend, pool, backend)
-        default: throw Refusal(.badRequest, "pool and backend must be given together")
+        case (let pool?, let backend?): return TrafficSubject(.backend, pool, backend)
+        default: throw Rejection(.badRequest, "pool and backend must be given together")
         }
     }
 
     /// Rejects cross-origin requests, which cannot read the events but could make the node generate them.
-    private static func checkSite(_ request: ControlRequest) throws(RouteTable.Refusal) {
+    private static func checkSite(_ request: ControlRequest) throws(RouteTable.Rejection) {
         let site = request.headers.first(name: "Sec-Fetch-Site") ?? "none"
         guard site == "none" || site == "same-origin" else {
-            throw Refusal(.forbidden, "cross-origin event streams are not allowed")
+            throw Rejection(.forbidden, "cross-origin event streams are not allowed")
         }
     }
 }

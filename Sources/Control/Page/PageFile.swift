@@ -2,14 +2,14 @@ import NIOCore
 import NIOHTTP1
 import Page
 
-struct PageFile: Sendable {
+struct DashboardAsset: Sendable {
     /// The URL path.
     var path: String
     var type: String
     var body: ByteBuffer
 
     static let all = EmbeddedFile.all.map { file in
-        PageFile(path: "/" + file.name, type: mediaType(of: file.name), body: ByteBuffer(bytes: file.bytes))
+        DashboardAsset(path: "/" + file.name, type: mediaType(of: file.name), body: ByteBuffer(bytes: file.bytes))
     }
 
     private static func mediaType(of name: String) -> String {

@@ -8,13 +8,13 @@ import Synchronization
 /// Serves a node's dashboard on loopback, for an admin API that is on a Unix socket or requires a token.
 ///
 /// Only the dashboard's requests are forwarded. ``PageVisitor`` authenticates them.
-package final class PageRelay: Sendable {
+package final class DashboardProxy: Sendable {
     /// Authenticates requests and forwards them to the node.
-    fileprivate final class Asking: Sendable {
-        let visitor: Mutex<PageVisitor>
+    fileprivate final class Forwarder: Sendable {
+        let visitor: Mutex<DashboardSession>
         let client: AdminClient
 
-        init(_ visitor: PageVisitor, _ client: AdminClient) {
+        init(_ visitor: DashboardSession, _ client: AdminClient) {
             self.visitor = Mutex(visitor)
             self.client = client
         }
@@ -31,8 +31,8 @@ package final class PageRelay: Sendable {
     ///   - group: The event loop group to run on.
     ///   - logger: Receives errors.
     package init(to client: AdminClient, port: Int, group: any EventLoopGroup, logger: Logger) {
-        let (visitor, path) = PageVisitor.random()
-        let asking = Asking(visitor, client)
+        let (visitor, path) = DashboardSession.random()
+        let asking = Forwarder(visitor, client)
         self.path = path
         server = ControlServer(name: "page", endpoint: .ip("127.0.0.1", port: port), group: group, logger: logger) {
             await asking.respond(to: $0)
@@ -52,7 +52,7 @@ package final class PageRelay: Sendable {
     package func stop() async { await server.stop() }
 }
 
-extension PageRelay.Asking {
+extension DashboardProxy.Forwarder {
     /// An HTML page that redirects from the single-use link to the dashboard.
     ///
     /// After an HTTP redirect, browsers would attribute the request to the linking site and omit the cookie.
@@ -74,7 +74,7 @@ extension PageRelay.Asking {
         switch decision {
         case .refuse(let status, let message): return .error(status, message)
         case .welcome:
-            let file = PageFile(path: "/", type: "text/html; charset=utf-8", body: ByteBuffer(string: Self.welcome))
+            let file = DashboardAsset(path: "/", type: "text/html; charset=utf-8", body: ByteBuffer(string: Self.welcome))
             var response = ControlResponse.page(file)
             response.headers.add(name: "Set-Cookie", value: cookie)
             return response
@@ -96,7 +96,7 @@ extension PageRelay.Asking {
         case .GET where Self.reports.contains(path):
             return await ask(.GET, path + query)
         case .GET:
-            guard var file = PageFile.all.first(where: { $0.path == path }) else { break }
+            guard var file = DashboardAsset.all.first(where: { $0.path == path }) else { break }
             let answer = await ask(.GET, path)
             guard answer.status == .ok else { return answer }
             file.body = answer.body

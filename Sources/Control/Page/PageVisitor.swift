@@ -4,7 +4,7 @@ import NIOHTTP1
 ///
 /// The link's single-use key is exchanged for a cookie scoped to a secret path prefix. Other programs listening on the
 /// same IP address never receive the cookie, because only the link contains that prefix.
-struct PageVisitor: Sendable {
+struct DashboardSession: Sendable {
     /// The result of authorizing a request.
     enum Verdict: Equatable {
         /// Forward the request to this path on the node.
@@ -33,9 +33,9 @@ struct PageVisitor: Sendable {
     }
 
     /// Creates a session with random secrets, and returns it with the link's path.
-    static func random() -> (visitor: PageVisitor, link: String) {
+    static func random() -> (visitor: DashboardSession, link: String) {
         let (folder, key) = (randomText(), randomText())
-        let visitor = PageVisitor(folder: folder, key: key, secret: randomText())
+        let visitor = DashboardSession(folder: folder, key: key, secret: randomText())
         return (visitor, "\(visitor.folder)?key=\(key)")
     }
 
@@ -45,7 +45,7 @@ struct PageVisitor: Sendable {
     mutating func decide(_ request: ControlRequest) -> Verdict {
         let hosts = request.headers["Host"]
         // Prevents DNS rebinding.
-        guard hosts.count == 1, let host = hosts.first, AdminAdmission.isFixed(host) else {
+        guard hosts.count == 1, let host = hosts.first, AdminAccessPolicy.isFixed(host) else {
             return .refuse(.forbidden, "use an IP address or localhost")
         }
         guard request.path.hasPrefix(folder) else { return .refuse(.notFound, "use the link that apus dashboard printed") }

@@ -7,10 +7,10 @@ struct Query {
     /// Parses a query such as `member=lb-1&pool=web`.
     ///
     /// Throws on invalid percent-encoding, and on unknown keys so that they are not silently ignored.
-    init(_ text: String, keys: [String]) throws(RouteTable.Refusal) {
+    init(_ text: String, keys: [String]) throws(RouteTable.Rejection) {
         for part in text.split(separator: "&") {
             let pair = part.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
-            guard let key = PathName.decoded(pair[0]), let value = PathName.decoded(pair.count > 1 ? pair[1] : "")
+            guard let key = AdminPathSegment.decoded(pair[0]), let value = AdminPathSegment.decoded(pair.count > 1 ? pair[1] : "")
             else {
                 throw .init(.badRequest, "the query must be UTF-8, percent-encoded")
             }

@@ -1,5 +1,5 @@
 /// An active override that adds a backend to a pool or removes one.
-package struct AdditionReport: Sendable, Equatable, JSONRecord {
+package struct BackendListOverrideReport: Sendable, Equatable, JSONRecord {
     package var pool = ""
     package var address = ""
     package var change = Change.added
@@ -44,8 +44,8 @@ package struct AdditionReport: Sendable, Equatable, JSONRecord {
 }
 
 /// The body of `/v1/additions`.
-struct AdditionsDocument: Codable {
-    var additions: [AdditionReport]
+struct BackendListOverridesDocument: Codable {
+    var additions: [BackendListOverrideReport]
 
     private enum CodingKeys: String, CodingKey { case additions }
 }

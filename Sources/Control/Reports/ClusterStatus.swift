@@ -23,14 +23,14 @@ package struct ClusterStatus: Sendable, Equatable, JSONRecord {
     /// Seeds that are not in the cluster.
     ///
     /// Nil if not reported.
-    package var missingSeeds: [Trouble]?
+    package var missingSeeds: [PeerProblem]?
     /// Live members to which some of this node's traffic is blocked.
     ///
     /// Nil if not reported.
-    package var blockedMembers: [Trouble]?
+    package var blockedMembers: [PeerProblem]?
 
     /// A problem with a seed or a member.
-    package struct Trouble: Sendable, Equatable, JSONRecord {
+    package struct PeerProblem: Sendable, Equatable, JSONRecord {
         /// The configured seed address, or the member's name.
         package var name = ""
         /// A machine-readable code, such as `other_key` or `tcp_blocked`.
@@ -61,8 +61,8 @@ package struct ClusterStatus: Sendable, Equatable, JSONRecord {
         alone: Bool? = nil,
         cutOff: Bool? = nil,
         protocolNumber: Int? = nil,
-        missingSeeds: [Trouble]? = nil,
-        blockedMembers: [Trouble]? = nil
+        missingSeeds: [PeerProblem]? = nil,
+        blockedMembers: [PeerProblem]? = nil
     ) {
         self.name = name
         self.keyID = keyID

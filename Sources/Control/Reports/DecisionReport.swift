@@ -1,5 +1,5 @@
 /// An active backend override of any kind.
-package struct DecisionReport: Sendable, Equatable, JSONRecord {
+package struct OverrideReport: Sendable, Equatable, JSONRecord {
     /// The kind of override.
     package enum Change: String, Sendable, Equatable, Codable {
         case weight = "weight"
@@ -39,8 +39,8 @@ package struct DecisionReport: Sendable, Equatable, JSONRecord {
 }
 
 /// The body of `/v1/decisions`.
-struct DecisionsDocument: Codable {
-    var decisions: [DecisionReport]
+struct OverridesDocument: Codable {
+    var decisions: [OverrideReport]
 
     private enum CodingKeys: String, CodingKey { case decisions }
 }

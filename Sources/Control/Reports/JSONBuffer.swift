@@ -3,7 +3,7 @@ import Base
 /// An output buffer for JSON that sorts object keys and escapes terminal control characters.
 struct JSONBuffer {
     /// An object or array that is being written.
-    private struct Open {
+    private struct OpenContainer {
         let isObject: Bool
         /// The container's start offset in `bytes`.
         let start: Int
@@ -19,7 +19,7 @@ struct JSONBuffer {
     }
 
     private(set) var bytes: [UInt8] = []
-    private var open: [Open] = []
+    private var open: [OpenContainer] = []
     /// The members of all open objects.
     private var members: [Member] = []
 
@@ -29,7 +29,7 @@ struct JSONBuffer {
     // MARK: Objects and arrays
 
     mutating func begin(isObject: Bool) {
-        open.append(Open(isObject: isObject, start: bytes.count, firstMember: members.count))
+        open.append(OpenContainer(isObject: isObject, start: bytes.count, firstMember: members.count))
         bytes.append(UInt8(ascii: isObject ? "{" : "["))
     }
 
@@ -68,7 +68,7 @@ struct JSONBuffer {
     }
 
     /// Sorts an object's members by key and closes the object.
-    private mutating func endObject(_ object: Open) {
+    private mutating func endObject(_ object: OpenContainer) {
         endMember()
         let sorted = members[object.firstMember...].sorted { one, other in
             bytes[one.start..<one.keyEnd].lexicographicallyPrecedes(bytes[other.start..<other.keyEnd])
@@ -116,7 +116,7 @@ struct JSONBuffer {
             case "\t": append(literal: "\\t")
             case "\u{8}": append(literal: "\\b")
             case "\u{C}": append(literal: "\\f")
-            case _ where PlainText.isHarmless(scalar): bytes += UTF8.encode(scalar) ?? .init()
+            case _ where TextSanitizer.isHarmless(scalar): bytes += UTF8.encode(scalar) ?? .init()
             default:
                 for unit in String(scalar).utf16 {
                     bytes += "\\u\(String(0x1_0000 + Int(unit), radix: 16).dropFirst())".utf8

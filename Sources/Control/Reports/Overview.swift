@@ -1,7 +1,7 @@
 package import Statistics
 
 /// A request for the state of the cluster.
-package struct OverviewQuestion: Sendable, Equatable {
+package struct OverviewQuery: Sendable, Equatable {
     /// The member to report on, or nil for cluster totals.
     package var member: String?
     /// The pools whose backends to include, or nil for all.
@@ -14,17 +14,17 @@ package struct OverviewQuestion: Sendable, Equatable {
 }
 
 /// A query for the traffic history of the last 15 minutes.
-package struct CourseQuestion: Sendable, Equatable {
+package struct TimeSeriesQuery: Sendable, Equatable {
     /// The member to report on, or nil for cluster totals.
     package var member: String?
     /// The backend to report on, or nil for total and per-pool traffic.
-    package var backend: TallySubject?
+    package var backend: TrafficSubject?
     /// Only samples after this time are returned.
     ///
     /// It is in Unix seconds, taken from the previous response.
     package var after: UInt64
 
-    package init(member: String? = nil, backend: TallySubject? = nil, after: UInt64 = 0) {
+    package init(member: String? = nil, backend: TrafficSubject? = nil, after: UInt64 = 0) {
         self.member = member
         self.backend = backend
         self.after = after
@@ -34,7 +34,7 @@ package struct CourseQuestion: Sendable, Equatable {
 /// A snapshot of the whole cluster, aggregated by one node.
 ///
 /// This is the body of `/v1/cluster`.
-package struct Overview: Sendable, JSONRecord, TrafficDocument {
+package struct ClusterOverview: Sendable, JSONRecord, TrafficDocument {
     /// The name of the responding node.
     package var node = ""
     /// The snapshot time in Unix seconds.

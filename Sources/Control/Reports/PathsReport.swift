@@ -1,5 +1,5 @@
 /// The result of a connectivity check between members, returned by `POST /v1/members/check`.
-package struct PathsReport: Sendable, Equatable, Codable {
+package struct ConnectivityReport: Sendable, Equatable, Codable {
     /// A member included in the check.
     package struct Member: Sendable, Equatable, Codable {
         package var name: String
@@ -9,11 +9,11 @@ package struct PathsReport: Sendable, Equatable, Codable {
         ///
         /// If not, it died within the last ten minutes.
         package var living: Bool
-        package var answer: Answer
+        package var answer: ResponseStatus
 
         private enum CodingKeys: String, CodingKey { case name, address, living, answer }
 
-        package init(name: String, address: String, living: Bool = true, answer: Answer = .told) {
+        package init(name: String, address: String, living: Bool = true, answer: ResponseStatus = .told) {
             self.name = name
             self.address = address
             self.living = living
@@ -22,7 +22,7 @@ package struct PathsReport: Sendable, Equatable, Codable {
     }
 
     /// Whether a member reported which peers it can reach.
-    package enum Answer: String, Sendable, Equatable, Codable {
+    package enum ResponseStatus: String, Sendable, Equatable, Codable {
         case told = "told"
         /// The member's release does not support the check.
         case older = "older"
@@ -31,7 +31,7 @@ package struct PathsReport: Sendable, Equatable, Codable {
     }
 
     /// A path between two members on which UDP or TCP is blocked or could not be verified.
-    package struct Fault: Sendable, Equatable, Codable {
+    package struct FailedPath: Sendable, Equatable, Codable {
         package var from: String
         /// The destination member.
         package var to: String
@@ -66,11 +66,11 @@ package struct PathsReport: Sendable, Equatable, Codable {
     /// The number of paths on which both UDP and TCP get through.
     package var passing: Int
     /// The paths from responding members that did not pass.
-    package var faults: [Fault]
+    package var faults: [FailedPath]
 
     private enum CodingKeys: String, CodingKey { case members, passing, faults }
 
-    package init(members: [Member], passing: Int, faults: [Fault]) {
+    package init(members: [Member], passing: Int, faults: [FailedPath]) {
         self.members = members
         self.passing = passing
         self.faults = faults

@@ -28,7 +28,7 @@ extension PoolReport: JSONRecord {
 
 extension PoolReport {
     /// A backend that needs attention.
-    private struct TroubledBackend: Codable {
+    private struct FailingBackend: Codable {
         var backend: String
         var state: BackendReport.State
         var reason: String?
@@ -41,12 +41,12 @@ extension PoolReport {
 
     /// A summary for a pool whose backends are omitted: the first few that are down, then the one with the highest
     /// failure rate.
-    private var troubled: [TroubledBackend]? {
+    private var troubled: [FailingBackend]? {
         let down = backends.lazy.filter { $0.state == .down }.prefix(Self.troubledMax)
         let worst = backends.lazy.filter { $0.state != .down && $0.traffic.failuresPerSecond > 0 }
             .max { $0.traffic.failuresPerSecond < $1.traffic.failuresPerSecond }
         let all = Array(down) + [worst].compactMap(\.self)
-        return all.isEmpty ? nil : all.map { TroubledBackend(backend: $0.name, state: $0.state, reason: $0.reason) }
+        return all.isEmpty ? nil : all.map { FailingBackend(backend: $0.name, state: $0.state, reason: $0.reason) }
     }
 }
 
@@ -92,12 +92,12 @@ extension BackendReport {
     }
 
     fileprivate struct Override: JSONRecord {
-        var weight: StandingDecision<Int>?
-        var drain: StandingDecision<Bool>?
+        var weight: ActiveOverride<Int>?
+        var drain: ActiveOverride<Bool>?
 
         init() {}
 
-        init(_ weight: StandingDecision<Int>?, _ drain: StandingDecision<Bool>?) {
+        init(_ weight: ActiveOverride<Int>?, _ drain: ActiveOverride<Bool>?) {
             (self.weight, self.drain) = (weight, drain)
         }
 
@@ -108,7 +108,7 @@ extension BackendReport {
     }
 }
 
-extension BackendReport.StandingDecision: JSONRecord {
+extension BackendReport.ActiveOverride: JSONRecord {
     package mutating func fields(_ json: inout JSONFields) throws {
         try json.value("origin", &origin)
         if json.showsTraffic {
@@ -138,7 +138,7 @@ extension PoolReport.Source: JSONRecord {
 struct PoolsDocument: Codable {
     var pools: [PoolReport]
     /// The errors of configuration sources other than the main file, or nil if there are none.
-    var faults: [OriginFault]?
+    var faults: [OriginDiagnostic]?
 
     private enum CodingKeys: String, CodingKey { case pools, faults }
 }

@@ -1,6 +1,6 @@
 import Base
 
-extension ReportText {
+extension ReportFormatter {
     /// The lines of `apus rollout list`; `now` is the time in seconds since 1970.
     package static func rollouts(_ report: RolloutsDocument, now: Double) -> [String] {
         var rollouts = TextTable([("NUMBER", .left), ("STATE", .left), ("AGO", .left), ("BY", .left), ("NOTE", .left)])
@@ -17,7 +17,7 @@ extension ReportText {
         for member in report.members {
             members.add([member.name, member.host, served(by: member), member.errors?.first ?? ""])
         }
-        let reasons = (report.rollouts.first?.reasons ?? []).map { PlainText.of("\(report.rollouts[0].number): \($0)") }
+        let reasons = (report.rollouts.first?.reasons ?? []).map { TextSanitizer.of("\(report.rollouts[0].number): \($0)") }
         return (report.rollouts.isEmpty ? ["no rollouts"] : rollouts.lines) + reasons + [""] + members.lines
     }
 

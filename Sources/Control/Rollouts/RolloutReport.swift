@@ -47,7 +47,7 @@ package struct RolloutReport: Sendable, Equatable, Codable {
 package struct RolloutsDocument: Sendable, Equatable, Codable {
     /// The rollout state of a live member.
     package struct Member: Sendable, Equatable, Codable {
-        package enum Part: String, Sendable, Codable {
+        package enum Participation: String, Sendable, Codable {
             case takes = "takes"
             /// The host's configuration has no `rollout` section.
             case own = "own"
@@ -58,14 +58,14 @@ package struct RolloutsDocument: Sendable, Equatable, Codable {
 
         package var name: String
         package var host: String
-        package var part: Part
+        package var part: Participation
         /// The revision that the member serves.
         package var serves: Int?
         package var errors: [String]?
 
         private enum CodingKeys: String, CodingKey { case name, host, part, serves, errors }
 
-        package init(name: String, host: String, part: Part, serves: Int? = nil, errors: [String]? = nil) {
+        package init(name: String, host: String, part: Participation, serves: Int? = nil, errors: [String]? = nil) {
             (self.name, self.host, self.part, self.serves, self.errors) = (name, host, part, serves, errors)
         }
     }
@@ -84,7 +84,7 @@ package struct RolloutsDocument: Sendable, Equatable, Codable {
 
     private enum CodingKeys: String, CodingKey { case rollouts, settled, members, progress, id }
 
-    package init(_ book: RolloutBook, members: [Member], progress: String?) {
+    package init(_ book: RolloutHistory, members: [Member], progress: String?) {
         (rollouts, settled, self.members, self.progress) = (
             book.rollouts.map(RolloutReport.init), book.settled?.number, members, progress
         )
@@ -102,7 +102,7 @@ package struct RolloutsDocument: Sendable, Equatable, Codable {
 }
 
 /// The configuration that an operator wants to roll out.
-package enum RolloutSubject: Sendable, Equatable {
+package enum RolloutTarget: Sendable, Equatable {
     /// An uploaded bundle, identified by its hash.
     case bundle(String)
     /// An earlier revision.
@@ -112,19 +112,19 @@ package enum RolloutSubject: Sendable, Equatable {
 }
 
 /// The reason a rollout command was rejected.
-package struct RolloutRefusal: Error {
+package struct RolloutCommandError: Error {
     package var text: String
 
     package init(_ text: String) { self.text = text }
 }
 
 /// Lists and starts rollouts for the admin API.
-package protocol RolloutDesk: Sendable {
+package protocol RolloutAdmin: Sendable {
     func report() async -> RolloutsDocument
     /// Receives the next chunk of a packed bundle.
-    func receive(_ part: [UInt8], at offset: Int, of hash: String) throws(RolloutRefusal)
+    func receive(_ part: [UInt8], at offset: Int, of hash: String) throws(RolloutCommandError)
     /// Starts or aborts a rollout and returns its ID.
-    func begin(_ subject: RolloutSubject, _ wish: Rollout.Wish) async throws(RolloutRefusal) -> UInt64
+    func begin(_ subject: RolloutTarget, _ wish: Rollout.Options) async throws(RolloutCommandError) -> UInt64
     /// Returns the packed bundle of a revision, or of the served revision if `number` is nil.
-    func bundle(_ number: Int?) async throws(RolloutRefusal) -> [UInt8]
+    func bundle(_ number: Int?) async throws(RolloutCommandError) -> [UInt8]
 }

@@ -14,7 +14,7 @@ enum RolloutRoutes {
     /// A Base64-encoded upload chunk fits the request body limit.
     fileprivate static let partSizes = (up: 45_000, down: 4 << 20)
 
-    fileprivate struct Part: Codable {
+    fileprivate struct Chunk: Codable {
         var hash: String?
         var offset: Int?
         var data: String
@@ -22,7 +22,7 @@ enum RolloutRoutes {
         private enum CodingKeys: String, CodingKey { case hash, offset, data }
     }
 
-    fileprivate struct Order: Codable {
+    fileprivate struct StartRequest: Codable {
         var hash: String?
         var number: Int?
         var watch: String
@@ -33,21 +33,21 @@ enum RolloutRoutes {
         private enum CodingKeys: String, CodingKey { case hash, number, watch, requests, by, note }
     }
 
-    static func all(_ desk: any RolloutDesk) -> [RouteTable.Entry] {
+    static func all(_ desk: any RolloutAdmin) -> [RouteTable.Entry] {
         let entries: [RouteTable.Entry] = [
             .init(method: .GET, path: .exactly(paths.all), use: .rollout) { _ in try .json(await desk.report()) },
             .init(method: .GET, path: .exactly(paths.files), use: .rollout) { request in
                 let query = try Query(request.query, keys: ["number", "offset"])
                 let bytes = try await desk.bundle(query["number"].flatMap { Int($0) })
                 let part = bytes.dropFirst(max(0, query["offset"].flatMap { Int($0) } ?? 0)).prefix(partSizes.down)
-                return try .json(Part(data: Base64.text(of: Array(part))))
+                return try .json(Chunk(data: Base64.text(of: Array(part))))
             },
             CommandRoutes.command(.PUT, .exactly(paths.files), .rollout) { request in
-                guard let part = try? JSONDocument.decode(Part.self, from: request.body), let hash = part.hash,
+                guard let part = try? JSONDocument.decode(Chunk.self, from: request.body), let hash = part.hash,
                     let offset = part.offset, let bytes = Base64.decode(Array(part.data.utf8))
-                else { throw CommandBody.Problem(message: "hash, offset and Base64 data are required") }
+                else { throw CommandBody.ParseError(message: "hash, offset and Base64 data are required") }
                 try desk.receive(bytes, at: offset, of: hash)
-                return try .json(Part(data: ""))
+                return try .json(Chunk(data: ""))
             },
             CommandRoutes.command(.POST, .exactly(paths.all), .rollout) { request in
                 let (subject, wish) = try order(request)
@@ -59,15 +59,15 @@ enum RolloutRoutes {
         ]
         return entries.map { entry in
             .init(method: entry.method, path: entry.path, use: entry.use) { request in
-                do { return try await entry.answer(request) } catch let refusal as RolloutRefusal {
-                    throw RouteTable.Refusal(.conflict, refusal.text)
+                do { return try await entry.answer(request) } catch let refusal as RolloutCommandError {
+                    throw RouteTable.Rejection(.conflict, refusal.text)
                 }
             }
         }
     }
 
-    private static func order(_ request: ControlRequest) throws(CommandBody.Problem) -> (RolloutSubject, Rollout.Wish) {
-        guard let order = try? JSONDocument.decode(Order.self, from: request.body) else {
+    private static func order(_ request: ControlRequest) throws(CommandBody.ParseError) -> (RolloutTarget, Rollout.Options) {
+        guard let order = try? JSONDocument.decode(StartRequest.self, from: request.body) else {
             throw .init(message: "the keys watch, requests, by and note are required; hash and number are optional")
         }
         guard let watch = Duration(text: order.watch), watch <= .seconds(3_600),
@@ -75,11 +75,11 @@ enum RolloutRoutes {
         else {
             throw .init(message: "watch must be 0s to 1h, and requests 0 to 1000000")
         }
-        var wish = Rollout.Wish()
+        var wish = Rollout.Options()
         (wish.watch, wish.requests) = (watch.nanoseconds / 1_000_000, order.requests)
-        wish.by = PlainText.of(order.by, bytesMax: 100) + (request.peer.map { " by token from \($0)" } ?? "")
-        wish.note = PlainText.of(order.note, bytesMax: 500)
-        return (order.hash.map(RolloutSubject.bundle) ?? .earlier(order.number), wish)
+        wish.by = TextSanitizer.of(order.by, bytesMax: 100) + (request.peer.map { " by token from \($0)" } ?? "")
+        wish.note = TextSanitizer.of(order.note, bytesMax: 500)
+        return (order.hash.map(RolloutTarget.bundle) ?? .earlier(order.number), wish)
     }
 }
 
@@ -91,18 +91,18 @@ extension AdminClient {
         let packed = Packer.bytes(bundle)
         let (hash, size) = (ConfigurationBundle.hash(of: packed), RolloutRoutes.partSizes.up)
         for offset in stride(from: 0, to: packed.count, by: size) {
-            let part = RolloutRoutes.Part(
+            let part = RolloutRoutes.Chunk(
                 hash: hash,
                 offset: offset,
                 data: Base64.text(of: Array(packed[offset...].prefix(size)))
             )
-            let _: RolloutRoutes.Part = try send("PUT", RolloutRoutes.paths.files, part)
+            let _: RolloutRoutes.Chunk = try send("PUT", RolloutRoutes.paths.files, part)
         }
         return hash
     }
 
-    package func rollOut(_ subject: RolloutSubject, _ wish: Rollout.Wish) throws(AdminClientError) -> RolloutsDocument {
-        var order = RolloutRoutes.Order(watch: "\(wish.watch)ms", requests: wish.requests, by: wish.by, note: wish.note)
+    package func rollOut(_ subject: RolloutTarget, _ wish: Rollout.Options) throws(AdminClientError) -> RolloutsDocument {
+        var order = RolloutRoutes.StartRequest(watch: "\(wish.watch)ms", requests: wish.requests, by: wish.by, note: wish.note)
         switch subject {
         case .bundle(let hash): order.hash = hash
         case .earlier(let number): order.number = number
@@ -115,7 +115,7 @@ extension AdminClient {
         var packed: [UInt8] = []
         while true {
             let path = "\(RolloutRoutes.paths.files)?offset=\(packed.count)&number=\(number.map(String.init) ?? "")"
-            let part = Base64.decode(Array(try read(RolloutRoutes.Part.self, at: path).data.utf8)) ?? []
+            let part = Base64.decode(Array(try read(RolloutRoutes.Chunk.self, at: path).data.utf8)) ?? []
             packed += part
             if part.count < RolloutRoutes.partSizes.down || packed.count > ConfigurationBundle.packedSizeMax { break }
         }

@@ -26,7 +26,7 @@ package final class AdminServer: Service {
         access: Configuration.AdminAccess = .init(),
         tokens: AdminTokens? = nil,
         rolloutTokens: AdminTokens? = nil,
-        sources: ControlSources,
+        sources: AdminHandlers,
         group: any EventLoopGroup,
         logger: Logger
     ) {
@@ -36,7 +36,7 @@ package final class AdminServer: Service {
                 name: "admin",
                 endpoint: endpoint,
                 routes: routes,
-                admission: AdminAdmission(at: endpoint, access: access, tokens: tokens, rolloutTokens: rolloutTokens),
+                admission: AdminAccessPolicy(at: endpoint, access: access, tokens: tokens, rolloutTokens: rolloutTokens),
                 group: group,
                 logger: logger
             )
@@ -48,11 +48,11 @@ package final class AdminServer: Service {
     /// Throws ``ControlError`` if it cannot listen. The caller must ensure that ``run()`` is called.
     package var boundAddress: Endpoint {
         get async throws {
-            var stopped: ControlError?
+            var stopped: ControlServerError?
             for server in servers.dropFirst() {
                 do {
                     _ = try await server.boundAddress
-                } catch let error as ControlError where error.reason == .stopped {
+                } catch let error as ControlServerError where error.reason == .stopped {
                     // A server that cannot listen stops the others, and its error is reported.
                     stopped = error
                 }

@@ -9,11 +9,11 @@ enum RenewalPath {
         path.hasPrefix(prefix) && path.hasSuffix(suffix) && path.count > prefix.count + suffix.count
     }
 
-    static func text(_ name: String) -> String { prefix + PathName.encoded(name) + suffix }
+    static func text(_ name: String) -> String { prefix + AdminPathSegment.encoded(name) + suffix }
 
-    static func name(in path: String) throws(CommandBody.Problem) -> String {
-        guard let name = PathName.decoded(path.dropFirst(prefix.count).dropLast(suffix.count)) else {
-            throw PathName.problem
+    static func name(in path: String) throws(CommandBody.ParseError) -> String {
+        guard let name = AdminPathSegment.decoded(path.dropFirst(prefix.count).dropLast(suffix.count)) else {
+            throw AdminPathSegment.problem
         }
         return name.lowercased()
     }
@@ -22,7 +22,7 @@ enum RenewalPath {
 /// The route that forces a certificate renewal.
 enum CertificateRoutes {
     /// `POST /v1/certificates/{name}/renew`.
-    static func all(_ sources: ControlSources) -> [RouteTable.Entry] {
+    static func all(_ sources: AdminHandlers) -> [RouteTable.Entry] {
         [
             CommandRoutes.command(.POST, .renewal) { request in
                 try CommandBody.checkEmpty(request.body)

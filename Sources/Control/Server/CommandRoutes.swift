@@ -7,7 +7,7 @@ import Statistics
 /// Browsers send that type cross-origin only after a preflight request, which this server never allows (Fetch,
 /// "CORS-safelisted request-header").
 enum CommandRoutes {
-    private typealias Refusal = RouteTable.Refusal
+    private typealias Rejection = RouteTable.Rejection
 
     /// The maximum number of errors in the response to a rejected reload.
     ///
@@ -16,7 +16,7 @@ enum CommandRoutes {
 
     /// `PUT /v1/pools/{pool}/backends/{backend}`, `PUT /v1/node`, `POST /v1/reload`, `POST /v1/members/check` and
     /// `DELETE /v1/members/{member}`.
-    static func all(_ sources: ControlSources) -> [RouteTable.Entry] {
+    static func all(_ sources: AdminHandlers) -> [RouteTable.Entry] {
         [
             command(.PUT, .backend, .openCommand) { try await override($0, sources) },
             command(.PUT, .exactly("/v1/node"), .openCommand) { request in
@@ -30,7 +30,7 @@ enum CommandRoutes {
             command(.POST, .exactly("/v1/members/check")) { request in
                 try CommandBody.checkEmpty(request.body)
                 guard let report = await sources.checkMembers() else {
-                    throw Refusal(.serviceUnavailable, "this node is not currently in a cluster")
+                    throw Rejection(.serviceUnavailable, "this node is not currently in a cluster")
                 }
                 return try .json(report)
             },
@@ -39,34 +39,34 @@ enum CommandRoutes {
                 try check(await sources.forgetMember(MemberPath.name(in: request.path)))
                 return try .json(MembersDocument(members: await sources.members()))
             },
-        ] + AdditionRoutes.all(sources) + CertificateRoutes.all(sources)
+        ] + BackendListRoutes.all(sources) + CertificateRoutes.all(sources)
     }
 
     /// Creates a route that requires a JSON body and maps parse errors to 400.
     static func command(
         _ method: HTTPMethod,
         _ path: RouteTable.Path,
-        _ use: RouteTable.Use = .command,
+        _ use: RouteTable.AccessLevel = .command,
         act: @escaping @Sendable (ControlRequest) async throws -> ControlResponse
     ) -> RouteTable.Entry {
         .init(method: method, path: path, use: use) { request in
             let types = request.headers["Content-Type"].joined(separator: ", ")
             guard types.prefix(while: { $0 != ";" && $0 != " " }).lowercased() == "application/json" else {
-                throw Refusal(.unsupportedMediaType, "a command must have Content-Type: application/json")
+                throw Rejection(.unsupportedMediaType, "a command must have Content-Type: application/json")
             }
             do {
                 return try await act(request)
-            } catch let problem as CommandBody.Problem {
-                throw Refusal(.badRequest, problem.message)
+            } catch let problem as CommandBody.ParseError {
+                throw Rejection(.badRequest, problem.message)
             }
         }
     }
 
     private static func override(
         _ request: ControlRequest,
-        _ sources: ControlSources
+        _ sources: AdminHandlers
     ) async throws -> ControlResponse {
-        guard let target = try BackendPath(request.path) else { throw Refusal.noSuchPath(request.path) }
+        guard let target = try BackendPath(request.path) else { throw Rejection.noSuchPath(request.path) }
         let command = try CommandBody.command(request.body, about: target)
         // An override can be cleared even if its backend is gone, since it would apply again if the backend returned.
         if !command.change.isReset { _ = try await find(target, in: sources) }
@@ -77,7 +77,7 @@ enum CommandRoutes {
             $0.pool == target.pool && $0.backend == target.backend && $0.change == command.change.reported
         }
         return try .json(
-            CommandedBackend(
+            BackendCommandResponse(
                 pool: target.pool,
                 backend: backend,
                 notKept: outcome.reasonNotKept,
@@ -86,10 +86,10 @@ enum CommandRoutes {
         )
     }
 
-    private static func reload(_ sources: ControlSources) async throws -> ControlResponse {
+    private static func reload(_ sources: AdminHandlers) async throws -> ControlResponse {
         switch await sources.reload() {
         case .applied: return try .json(await sources.status())
-        case .unavailable(let message): throw Refusal(.serviceUnavailable, message)
+        case .unavailable(let message): throw Rejection(.serviceUnavailable, message)
         case .refused(let reasons):
             var told = Array(reasons.prefix(reasonsMax))
             if told.count < reasons.count { told.append("... and \(reasons.count - told.count) more") }
@@ -99,24 +99,24 @@ enum CommandRoutes {
         }
     }
 
-    private static func find(_ target: BackendPath, in sources: ControlSources) async throws(Refusal) -> BackendReport {
+    private static func find(_ target: BackendPath, in sources: AdminHandlers) async throws(Rejection) -> BackendReport {
         guard let backends = await sources.backends(target.pool, target.backend) else {
-            throw Refusal(.notFound, "no pool is named \"\(target.pool.prefix(64))\"")
+            throw Rejection(.notFound, "no pool is named \"\(target.pool.prefix(64))\"")
         }
         guard let found = backends.named(target.backend) else {
             let name = target.backend.prefix(128)
-            throw Refusal(.notFound, "no backend of the pool \"\(target.pool)\" is named \"\(name)\"")
+            throw Rejection(.notFound, "no backend of the pool \"\(target.pool)\" is named \"\(name)\"")
         }
         return found
     }
 
     /// Throws the HTTP error for a failed command.
-    static func check(_ outcome: CommandOutcome) throws(RouteTable.Refusal) {
+    static func check(_ outcome: CommandOutcome) throws(RouteTable.Rejection) {
         switch outcome {
         case .done, .notKept: break
-        case .missing(let message): throw Refusal(.notFound, message)
-        case .conflict(let message): throw Refusal(.conflict, message)
-        case .unavailable(let message): throw Refusal(.serviceUnavailable, message)
+        case .missing(let message): throw Rejection(.notFound, message)
+        case .conflict(let message): throw Rejection(.conflict, message)
+        case .unavailable(let message): throw Rejection(.serviceUnavailable, message)
         }
     }
 }

@@ -6,7 +6,7 @@ import NIOHTTP1
 ///
 /// SwiftNIO's pipelining handler holds back the next request until the current response is complete, so this handler
 /// sees one request at a time.
-final class ConnectionHandler: ChannelInboundHandler {
+final class ControlConnectionHandler: ChannelInboundHandler {
     typealias InboundIn = HTTPServerRequestPart
     typealias OutboundOut = HTTPServerResponsePart
 
@@ -21,9 +21,9 @@ final class ConnectionHandler: ChannelInboundHandler {
     }
 
     /// Tells an idle connection to close to make room for a new client.
-    struct GivesWay: Sendable {}
+    struct EvictionEvent: Sendable {}
     /// Tells a connection that the server is shutting down, which ends streaming responses.
-    struct ServerEnds: Sendable {}
+    struct ShutdownEvent: Sendable {}
 
     private enum Phase {
         /// Waiting for or reading a request.
@@ -147,12 +147,12 @@ final class ConnectionHandler: ChannelInboundHandler {
     }
 
     func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
-        if event is ServerEnds {
+        if event is ShutdownEvent {
             isServerEnding = true
             if phase == .following { complete(context) }
             return
         }
-        if event as? ChannelEvent == .inputClosed || event is GivesWay {
+        if event as? ChannelEvent == .inputClosed || event is EvictionEvent {
             // No more requests will be read, but the client may still be waiting for a response.
             if phase == .answering { ending = ending ?? .output } else { context.close(promise: nil) }
         }

@@ -2,7 +2,7 @@ package import ApusConfiguration
 import Glibc
 
 /// A failure of the admin, health or metrics server, which is fatal to the node.
-package struct ControlError: Error, Equatable, CustomStringConvertible {
+package struct ControlServerError: Error, Equatable, CustomStringConvertible {
     /// The server's name: `admin`, `health` or `metrics`.
     package var endpoint: String
     package var address: Endpoint

@@ -36,9 +36,9 @@ struct ControlResponse: Sendable {
         ControlResponse(status, type: jsonType, body: ByteBuffer(bytes: json))
     }
 
-    static func page(_ file: PageFile) -> ControlResponse {
+    static func page(_ file: DashboardAsset) -> ControlResponse {
         var response = ControlResponse(.ok, type: file.type, body: file.body)
-        response.headers.add(contentsOf: PageFile.protection)
+        response.headers.add(contentsOf: DashboardAsset.protection)
         return response
     }
 

@@ -4,7 +4,7 @@ enum ControlRoutes {
     /// The routes `/livez`, `/readyz` and its alias `/health`.
     ///
     /// On a shared socket, readiness covers the whole host.
-    static func health(_ sources: ControlSources, isShared: Bool) -> [RouteTable.Entry] {
+    static func health(_ sources: AdminHandlers, isShared: Bool) -> [RouteTable.Entry] {
         guard isShared else { return probes(sources) }
         return probes(sources) {
             let report = sources.hostReadiness()
@@ -14,7 +14,7 @@ enum ControlRoutes {
 
     /// The probes, `/metrics`, `/v1/status`, `/v1/members`, `/v1/pools`, `/v1/additions`, `/v1/certificates`,
     /// `/v1/decisions` and the commands.
-    static func admin(_ sources: ControlSources) -> [RouteTable.Entry] {
+    static func admin(_ sources: AdminHandlers) -> [RouteTable.Entry] {
         let reports = [
             metrics(sources),
             get("/v1/status") { try .json(await sources.status()) },
@@ -23,22 +23,22 @@ enum ControlRoutes {
                 let faults = sources.faults()
                 return try .json(PoolsDocument(pools: await sources.pools(), faults: faults.isEmpty ? nil : faults))
             },
-            get("/v1/additions") { try .json(AdditionsDocument(additions: await sources.additions())) },
+            get("/v1/additions") { try .json(BackendListOverridesDocument(additions: await sources.additions())) },
             get("/v1/certificates") { try .json(CertificatesDocument(certificates: await sources.certificates())) },
         ]
-        return probes(sources) + reports + OverviewRoutes.all(sources) + CommandRoutes.all(sources)
-            + DecisionRoutes.all(sources) + (sources.bans.map(BanRoutes.all) ?? [])
+        return probes(sources) + reports + DashboardRoutes.all(sources) + CommandRoutes.all(sources)
+            + OverrideRoutes.all(sources) + (sources.bans.map(BanRoutes.all) ?? [])
             + (sources.requests.map(RequestRoutes.all) ?? []) + (sources.rollouts.map(RolloutRoutes.all) ?? [])
     }
 
-    static func metrics(_ sources: ControlSources) -> RouteTable.Entry {
+    static func metrics(_ sources: AdminHandlers) -> RouteTable.Entry {
         get("/metrics") {
             let families = await sources.metrics() + ProcessMetrics.read()
             return .text(PrometheusText.render(families), type: PrometheusText.contentType)
         }
     }
 
-    private static func probes(_ sources: ControlSources) -> [RouteTable.Entry] {
+    private static func probes(_ sources: AdminHandlers) -> [RouteTable.Entry] {
         probes(sources) {
             let report = sources.readiness()
             return try .json(report, status: report.ready ? .ok : .serviceUnavailable)
@@ -46,7 +46,7 @@ enum ControlRoutes {
     }
 
     private static func probes(
-        _ sources: ControlSources,
+        _ sources: AdminHandlers,
         ready: @escaping @Sendable () throws -> ControlResponse
     ) -> [RouteTable.Entry] {
         let live = get("/livez", .probe) {
@@ -58,7 +58,7 @@ enum ControlRoutes {
 
     private static func get(
         _ path: String,
-        _ use: RouteTable.Use = .report,
+        _ use: RouteTable.AccessLevel = .report,
         answer: @escaping @Sendable () async throws -> ControlResponse
     ) -> RouteTable.Entry {
         .init(method: .GET, path: .exactly(path), use: use) { _ in try await answer() }

@@ -40,7 +40,7 @@ final class ControlServer: Sendable {
         endpoint: Endpoint,
         inherited: Inherited = Inherited(),
         routes: [RouteTable.Entry],
-        admission: AdminAdmission? = nil,
+        admission: AdminAccessPolicy? = nil,
         connectionsMax: Int = ControlLimits.connections,
         idle: TimeAmount = ControlLimits.idle,
         group: any EventLoopGroup,
@@ -95,7 +95,7 @@ final class ControlServer: Sendable {
         do {
             try await serve()
             bound.resolve(.failure(error(.stopped)))
-        } catch let error as ControlError {
+        } catch let error as ControlServerError {
             bound.resolve(.failure(error))
             throw error
         }
@@ -112,7 +112,7 @@ final class ControlServer: Sendable {
     /// Runs in a separate service group, so that ``stop()`` can shut it down.
     private func serve() async throws {
         let services = ServiceGroup(
-            configuration: .init(services: [.init(service: Serving(server: self))], logger: logger)
+            configuration: .init(services: [.init(service: AcceptService(server: self))], logger: logger)
         )
         let isStopped = state.withLock { state in
             state.group = services
@@ -135,7 +135,7 @@ final class ControlServer: Sendable {
         }
     }
 
-    private struct Serving: Service {
+    private struct AcceptService: Service {
         let server: ControlServer
 
         func run() async throws {
@@ -151,7 +151,7 @@ final class ControlServer: Sendable {
 
     /// Accepts connections until the task's graceful shutdown.
     private func accept() async throws {
-        let own = inherited.descriptors.isEmpty ? try OwnSocket(endpoint) : nil
+        let own = inherited.descriptors.isEmpty ? try ControlListeningSocket(endpoint) : nil
         defer { own?.close() }
         if own?.isAhead == true {
             let metadata: Logger.Metadata = ["endpoint": "\(name)", "address": "\(endpoint.text)"]
@@ -185,7 +185,7 @@ final class ControlServer: Sendable {
         }
     }
 
-    private func error(_ reason: ControlError.Reason) -> ControlError {
-        ControlError(endpoint: name, address: endpoint, reason: reason)
+    private func error(_ reason: ControlServerError.Reason) -> ControlServerError {
+        ControlServerError(endpoint: name, address: endpoint, reason: reason)
     }
 }

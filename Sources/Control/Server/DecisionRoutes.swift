@@ -1,28 +1,28 @@
 import NIOHTTP1
 
 /// The routes that list and remove overrides.
-enum DecisionRoutes {
+enum OverrideRoutes {
     private static let sample = #"{"pool": "web", "backend": "10.0.1.10:8000"}"#
 
     /// `GET /v1/decisions` and `DELETE /v1/decisions`.
-    static func all(_ sources: ControlSources) -> [RouteTable.Entry] {
+    static func all(_ sources: AdminHandlers) -> [RouteTable.Entry] {
         let path = RouteTable.Path.exactly("/v1/decisions")
         return [
             .init(method: .GET, path: path, use: .report) { _ in
-                try .json(DecisionsDocument(decisions: await sources.decisions()))
+                try .json(OverridesDocument(decisions: await sources.decisions()))
             },
             CommandRoutes.command(.DELETE, path) { request in
                 let (pool, backend) = try target(request.body)
                 try CommandRoutes.check(await sources.takeBack(pool, backend))
-                return try .json(DecisionsDocument(decisions: await sources.decisions()))
+                return try .json(OverridesDocument(decisions: await sources.decisions()))
             },
         ]
     }
 
-    private static func target(_ bytes: [UInt8]) throws(CommandBody.Problem) -> (pool: String, backend: String) {
+    private static func target(_ bytes: [UInt8]) throws(CommandBody.ParseError) -> (pool: String, backend: String) {
         let object = try CommandBody.read(bytes, keys: ["pool", "backend"], sample: sample)
         guard case .text(let pool)? = object["pool"], case .text(let backend)? = object["backend"] else {
-            throw CommandBody.Problem(message: "pool and backend are required, as in \(sample)")
+            throw CommandBody.ParseError(message: "pool and backend are required, as in \(sample)")
         }
         return (pool, backend)
     }

@@ -24,7 +24,7 @@ package final class HealthServer: Service {
         endpoint: Endpoint,
         inherited: [CInt] = [],
         isInformed: @escaping @Sendable () async throws -> Void = {},
-        sources: ControlSources,
+        sources: AdminHandlers,
         group: any EventLoopGroup,
         logger: Logger
     ) {

@@ -10,7 +10,7 @@ package final class MetricsServer: Service {
     private let server: ControlServer
 
     /// Creates a server, which does not listen until ``run()``.
-    package init(endpoint: Endpoint, sources: ControlSources, group: any EventLoopGroup, logger: Logger) {
+    package init(endpoint: Endpoint, sources: AdminHandlers, group: any EventLoopGroup, logger: Logger) {
         server = ControlServer(
             name: "metrics",
             endpoint: endpoint,

@@ -9,7 +9,7 @@ final class OpenConnections: Sendable {
         var count = 0
         /// The connections whose channel is initialized.
         var channels: [ObjectIdentifier: any Channel] = [:]
-        var silent = SilentConnections<ObjectIdentifier>()
+        var silent = IdleEvictionQueue<ObjectIdentifier>()
         /// Evicted connections that have not closed yet.
         var leaving: Set<ObjectIdentifier> = []
         /// The number of responses being produced, which may outlive their connections.
@@ -19,14 +19,14 @@ final class OpenConnections: Sendable {
     }
 
     private let max: Int
-    private let limits: ConnectionHandler.Limits
+    private let limits: ControlConnectionHandler.Limits
     private let group: any EventLoopGroup
     private let respond: @Sendable (ControlRequest) async -> ControlResponse
     private let state = Mutex(State())
 
     init(
         max: Int,
-        limits: ConnectionHandler.Limits,
+        limits: ControlConnectionHandler.Limits,
         group: any EventLoopGroup,
         respond: @escaping @Sendable (ControlRequest) async -> ControlResponse
     ) {
@@ -47,13 +47,13 @@ final class OpenConnections: Sendable {
             state.leaving.insert(id)
             return state.channels[id]
         }
-        leaver?.pipeline.fireUserInboundEventTriggered(ConnectionHandler.GivesWay())
+        leaver?.pipeline.fireUserInboundEventTriggered(ControlConnectionHandler.EvictionEvent())
         ClientBootstrap(group: group)
             .channelOption(.allowRemoteHalfClosure, value: true)
             .channelInitializer { channel in
                 let id = ObjectIdentifier(channel)
                 return channel.eventLoop.makeCompletedFuture {
-                    let handler = ConnectionHandler(limits: self.limits) { request, eventLoop in
+                    let handler = ControlConnectionHandler(limits: self.limits) { request, eventLoop in
                         self.state.withLock { $0.silent.remove(id) }
                         return self.answer(request, on: eventLoop)
                     } taken: {
@@ -124,7 +124,7 @@ final class OpenConnections: Sendable {
 
     /// Asks SwiftNIO's handlers to close a connection after any in-flight response.
     private func quiesce(_ channel: any Channel) {
-        channel.pipeline.fireUserInboundEventTriggered(ConnectionHandler.ServerEnds())
+        channel.pipeline.fireUserInboundEventTriggered(ControlConnectionHandler.ShutdownEvent())
         channel.pipeline.fireUserInboundEventTriggered(ChannelShouldQuiesceEvent())
     }
 

@@ -3,7 +3,7 @@ import Glibc
 import NIOCore
 
 /// A listening socket that a control server binds itself instead of inheriting it.
-struct OwnSocket {
+struct ControlListeningSocket {
     let descriptor: CInt
     /// Whether the address is not yet assigned to the host, as with a keepalived floating IP.
     private(set) var isAhead = false

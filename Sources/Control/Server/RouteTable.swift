@@ -7,7 +7,7 @@ struct RouteTable: Sendable {
     struct Entry: Sendable {
         var method: HTTPMethod
         var path: Path
-        var use: Use
+        var use: AccessLevel
         /// Handles a request.
         ///
         /// Throws ``Rejection`` for expected errors, and any other error results in a 500.
@@ -24,7 +24,7 @@ struct RouteTable: Sendable {
     }
 
     /// The category by which ``AdminAdmission`` authorizes a route.
-    enum Use: Sendable {
+    enum AccessLevel: Sendable {
         /// A static dashboard file, which reveals nothing about the node.
         case page
         /// A liveness or readiness probe.
@@ -62,13 +62,13 @@ struct RouteTable: Sendable {
             case .backend: BackendPath.matches(path)
             case .member: MemberPath.matches(path)
             case .renewal: RenewalPath.matches(path)
-            case .list: ListPath.matches(path)
+            case .list: BackendListPath.matches(path)
             }
         }
     }
 
     /// An error that becomes an HTTP error response.
-    struct Refusal: Error {
+    struct Rejection: Error {
         var status: HTTPResponseStatus
         var message: String
         /// Extra response headers, such as `Allow` or `WWW-Authenticate`.
@@ -80,12 +80,12 @@ struct RouteTable: Sendable {
             self.headers = headers
         }
 
-        static func noSuchPath(_ path: String) -> Refusal { Refusal(.notFound, "no such path: \(path)") }
+        static func noSuchPath(_ path: String) -> Rejection { Rejection(.notFound, "no such path: \(path)") }
     }
 
     let routes: [Entry]
     /// The access policy, or nil to allow everyone.
-    var admission: AdminAdmission?
+    var admission: AdminAccessPolicy?
     let logger: Logger
 
     /// Routes a request, and converts errors to JSON error responses.
@@ -97,7 +97,7 @@ struct RouteTable: Sendable {
             request.commandsRefused = admission?.commandsRefused
             request.showsPeople = admission?.showsPeople ?? true
             return try await route.answer(request)
-        } catch let refusal as Refusal {
+        } catch let refusal as Rejection {
             var response = ControlResponse.error(refusal.status, refusal.message)
             response.headers.add(contentsOf: refusal.headers)
             return response
@@ -107,7 +107,7 @@ struct RouteTable: Sendable {
         }
     }
 
-    private func route(for request: ControlRequest) throws(Refusal) -> Entry {
+    private func route(for request: ControlRequest) throws(Rejection) -> Entry {
         // HEAD is handled as GET, and the body is dropped when the response is written.
         let method = request.method == .HEAD ? .GET : request.method
         // GET also finds paths with superfluous slashes, such as `/livez/`.
@@ -116,6 +116,6 @@ struct RouteTable: Sendable {
         let methods = routes.filter { $0.path.matches(request.path) }.map(\.methodNames)
         guard !methods.isEmpty else { throw .noSuchPath(request.path) }
         let allow = methods.flatMap { $0 }.joined(separator: ", ")
-        throw Refusal(.methodNotAllowed, "\(request.path) allows only \(allow)", headers: ["Allow": allow])
+        throw Rejection(.methodNotAllowed, "\(request.path) allows only \(allow)", headers: ["Allow": allow])
     }
 }

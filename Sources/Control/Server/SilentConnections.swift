@@ -4,16 +4,16 @@ import NIOCore
 ///
 /// Connections that never sent a request go first, because real clients send one immediately. Within each group, the
 /// one idle longest goes first.
-struct SilentConnections<ID: Hashable> {
+struct IdleEvictionQueue<ID: Hashable> {
     /// A queue entry, which is stale once its connection has a different generation or none.
-    private struct Silence {
+    private struct IdlePeriod {
         var id: ID
         var number: Int
     }
 
     private var numbers: [ID: Int] = [:]
-    private var newcomers = CircularBuffer<Silence>()
-    private var others = CircularBuffer<Silence>()
+    private var newcomers = CircularBuffer<IdlePeriod>()
+    private var others = CircularBuffer<IdlePeriod>()
     private var last = 0
 
     var isEmpty: Bool { numbers.isEmpty }
@@ -22,7 +22,7 @@ struct SilentConnections<ID: Hashable> {
     mutating func insert(_ id: ID, hasAsked: Bool) {
         last += 1
         numbers[id] = last
-        let silence = Silence(id: id, number: last)
+        let silence = IdlePeriod(id: id, number: last)
         if hasAsked {
             Self.append(silence, to: &others, numbers)
         } else {
@@ -42,7 +42,7 @@ struct SilentConnections<ID: Hashable> {
         return id
     }
 
-    private static func removeFirst(of line: inout CircularBuffer<Silence>, _ numbers: [ID: Int]) -> ID? {
+    private static func removeFirst(of line: inout CircularBuffer<IdlePeriod>, _ numbers: [ID: Int]) -> ID? {
         while let silence = line.popFirst() {
             if numbers[silence.id] == silence.number { return silence.id }
         }
@@ -50,7 +50,7 @@ struct SilentConnections<ID: Hashable> {
     }
 
     /// Appends an entry, and purges stale entries once they make up more than half of the queue.
-    private static func append(_ silence: Silence, to line: inout CircularBuffer<Silence>, _ numbers: [ID: Int]) {
+    private static func append(_ silence: IdlePeriod, to line: inout CircularBuffer<IdlePeriod>, _ numbers: [ID: Int]) {
         line.append(silence)
         guard line.count > 2 * numbers.count + 64 else { return }
         line.removeAll { numbers[$0.id] != $0.number }

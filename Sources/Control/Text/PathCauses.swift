@@ -1,11 +1,11 @@
 /// Suggests causes of connectivity failures, with one line per member at fault and per remaining failed path.
-struct PathCauses {
-    private let members: [String: PathsReport.Member]
+struct ConnectivityDiagnosis {
+    private let members: [String: ConnectivityReport.Member]
     /// The members that reported their connectivity.
     private let tellers: [String]
-    private let faults: [PathsReport.Fault]
+    private let faults: [ConnectivityReport.FailedPath]
 
-    init(_ report: PathsReport) {
+    init(_ report: ConnectivityReport) {
         members = Dictionary(report.members.map { ($0.name, $0) }) { first, _ in first }
         tellers = report.members.filter { $0.answer == .told }.map(\.name)
         faults = report.faults
@@ -19,7 +19,7 @@ struct PathCauses {
             + linesOfUnknown(without: known)
     }
 
-    private func lines(_ transport: String, _ passes: KeyPath<PathsReport.Fault, Bool?>, without lost: Set<String>)
+    private func lines(_ transport: String, _ passes: KeyPath<ConnectivityReport.FailedPath, Bool?>, without lost: Set<String>)
         -> [String]
     {
         var rest = faults.filter { $0[keyPath: passes] == false && !lost.contains($0.to) }
@@ -55,7 +55,7 @@ struct PathCauses {
     private static let waysMax = 10
 
     /// Whether no responding member can reach this member.
-    private func isUnreached(_ name: String, _ passes: KeyPath<PathsReport.Fault, Bool?>) -> Bool {
+    private func isUnreached(_ name: String, _ passes: KeyPath<ConnectivityReport.FailedPath, Bool?>) -> Bool {
         let from = Set(faults.filter { $0.to == name && $0[keyPath: passes] == false }.map(\.from))
         let others = tellers.filter { $0 != name }
         return !others.isEmpty && others.allSatisfy(from.contains)

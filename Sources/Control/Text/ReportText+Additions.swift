@@ -1,6 +1,6 @@
-extension ReportText {
+extension ReportFormatter {
     /// The lines of `apus backend list`.
-    package static func additions(_ additions: [AdditionReport]) -> [String] {
+    package static func additions(_ additions: [BackendListOverrideReport]) -> [String] {
         var table = TextTable([
             ("POOL", .left), ("ADDRESS", .left), ("CHANGE", .left), ("WEIGHT", .right), ("ENDS IN", .left),
             ("CREATED ON", .left),

@@ -1,4 +1,4 @@
-extension ReportText {
+extension ReportFormatter {
     /// The lines of `apus certificates`.
     package static func certificates(_ certificates: [CertificateReport]) -> [String] {
         var table = TextTable([

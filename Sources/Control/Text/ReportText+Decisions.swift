@@ -1,8 +1,8 @@
-extension ReportText {
+extension ReportFormatter {
     /// The lines of `apus overrides`.
     ///
     /// `now` is in Unix seconds.
-    package static func decisions(_ decisions: [DecisionReport], now: Double) -> [String] {
+    package static func decisions(_ decisions: [OverrideReport], now: Double) -> [String] {
         var table = TextTable([
             ("POOL", .left), ("BACKEND", .left), ("OVERRIDE", .left), ("CREATED ON", .left), ("AGO", .left),
             ("ENDS", .left),
@@ -18,7 +18,7 @@ extension ReportText {
         return table.lines
     }
 
-    private static func end(of decision: DecisionReport) -> String {
+    private static func end(of decision: OverrideReport) -> String {
         let time = decision.expiresSeconds.map { "in \(uptime(seconds: $0))" }
         let address = decision.endsWithAddress ? "when its address leaves" : nil
         let ends = [time, address].compactMap(\.self)

@@ -1,11 +1,11 @@
-extension ReportText {
+extension ReportFormatter {
     /// The maximum number of failed paths to list.
     ///
     /// One firewall can cause thousands in a large cluster.
     private static let pathsMax = 40
 
     /// The lines of `apus members --check`: a table of failed paths, followed by likely causes.
-    package static func paths(_ report: PathsReport) -> [String] {
+    package static func paths(_ report: ConnectivityReport) -> [String] {
         let others = report.members.compactMap(explanation)
         guard !report.faults.isEmpty else {
             if report.members.count < 2 { return ["no other member is known: there is nothing to check"] }
@@ -21,7 +21,7 @@ extension ReportText {
         }
         let left = report.faults.count - pathsMax
         let more = left > 0 ? ["... and \(left) more"] : []
-        return table.lines + more + [""] + PathCauses(report).lines + others
+        return table.lines + more + [""] + ConnectivityDiagnosis(report).lines + others
     }
 
     private static func word(_ passes: Bool?) -> String { passes.map { $0 ? "passes" : "blocked" } ?? "unknown" }
@@ -29,7 +29,7 @@ extension ReportText {
     /// Explains why a member did not report its connectivity.
     ///
     /// Returns nil if it did, or if it is dead.
-    private static func explanation(of member: PathsReport.Member) -> String? {
+    private static func explanation(of member: ConnectivityReport.Member) -> String? {
         switch member.answer {
         case .older: "\(member.name) runs an earlier release, which does not support this check"
         case .silent where member.living:

@@ -1,6 +1,6 @@
 import Statistics
 
-extension ReportText {
+extension ReportFormatter {
     /// The `apus pools` table of backend sources: containers, files, SRV records and host names with problems.
     ///
     /// Empty if there are none.
@@ -29,7 +29,7 @@ extension ReportText {
     /// The `apus pools` table of errors in dynamic sources such as containers.
     ///
     /// Empty if there are none.
-    static func faults(_ faults: [OriginFault]) -> [String] {
+    static func faults(_ faults: [OriginDiagnostic]) -> [String] {
         guard !faults.isEmpty else { return [] }
         var table = TextTable([("FROM", .left), ("", .left), ("PROBLEM", .left)])
         for fault in faults { table.add([fault.origin, fault.level, fault.text]) }

@@ -1,7 +1,7 @@
 package import Statistics
 
 /// Formats reports as text and tables for the terminal.
-package enum ReportText {
+package enum ReportFormatter {
     /// The lines of `apus status`.
     package static func status(_ report: StatusReport) -> [String] {
         var facts = TextTable([("Node", .left), (report.name, .left)])
@@ -26,7 +26,7 @@ package enum ReportText {
     }
 
     /// The lines of `apus pools`, followed by the errors of configuration sources other than the main file.
-    package static func pools(_ pools: [PoolReport], faults found: [OriginFault] = []) -> [String] {
+    package static func pools(_ pools: [PoolReport], faults found: [OriginDiagnostic] = []) -> [String] {
         let isAnyDown = pools.contains { $0.backends.contains { $0.down != nil } }
         var table = TextTable(
             [

@@ -1,7 +1,7 @@
 import CGnuTLS
 
 /// An X.509 certificate parsed by GnuTLS.
-final class LibraryCertificate {
+final class GnuTLSCertificate {
     let certificate: gnutls_x509_crt_t
     let der: [UInt8]
     /// The issuer's name in DER.
@@ -15,10 +15,10 @@ final class LibraryCertificate {
         guard gnutls_x509_crt_init(&made) == GNUTLS_E_SUCCESS, let certificate = made else { return nil }
         self.certificate = certificate
         self.der = der
-        let result = LibraryBytes.lend(der) { gnutls_x509_crt_import(certificate, $0, GNUTLS_X509_FMT_DER) }
-        self.issuer = LibraryBytes.take { gnutls_x509_crt_get_raw_issuer_dn(certificate, $0) } ?? []
-        self.serial = LibraryBytes.read { gnutls_x509_crt_get_serial(certificate, $0, $1) } ?? []
-        self.subject = LibraryBytes.take { gnutls_x509_crt_get_raw_dn(certificate, $0) } ?? []
+        let result = GnuTLSBytes.lend(der) { gnutls_x509_crt_import(certificate, $0, GNUTLS_X509_FMT_DER) }
+        self.issuer = GnuTLSBytes.take { gnutls_x509_crt_get_raw_issuer_dn(certificate, $0) } ?? []
+        self.serial = GnuTLSBytes.read { gnutls_x509_crt_get_serial(certificate, $0, $1) } ?? []
+        self.subject = GnuTLSBytes.take { gnutls_x509_crt_get_raw_dn(certificate, $0) } ?? []
         guard result == GNUTLS_E_SUCCESS else { return nil }
     }
 
@@ -26,12 +26,12 @@ final class LibraryCertificate {
 
     /// Its subject's name, as `CN=Clients,O=Example`.
     var name: String {
-        String(decoding: LibraryBytes.take { gnutls_x509_crt_get_dn3(self.certificate, $0, 0) } ?? [], as: UTF8.self)
+        String(decoding: GnuTLSBytes.take { gnutls_x509_crt_get_dn3(self.certificate, $0, 0) } ?? [], as: UTF8.self)
     }
 
     /// The hash of its public key.
     var key: [UInt8] {
-        LibraryBytes.read { buffer, size in
+        GnuTLSBytes.read { buffer, size in
             let bytes = buffer?.assumingMemoryBound(to: UInt8.self)
             return gnutls_x509_crt_get_key_id(self.certificate, GNUTLS_KEYID_USE_SHA256.rawValue, bytes, size)
         } ?? []
@@ -39,12 +39,12 @@ final class LibraryCertificate {
 
     /// The subject key identifier, if present.
     var keyName: [UInt8]? {
-        LibraryBytes.read { gnutls_x509_crt_get_subject_key_id(self.certificate, $0, $1, nil) }
+        GnuTLSBytes.read { gnutls_x509_crt_get_subject_key_id(self.certificate, $0, $1, nil) }
     }
 
     /// The authority key identifier, if present.
     var issuerKeyName: [UInt8]? {
-        LibraryBytes.read { gnutls_x509_crt_get_authority_key_id(self.certificate, $0, $1, nil) }
+        GnuTLSBytes.read { gnutls_x509_crt_get_authority_key_id(self.certificate, $0, $1, nil) }
     }
 
     /// Whether the certificate is self-issued.
@@ -62,7 +62,7 @@ final class LibraryCertificate {
     /// The DER names of the CRL distribution points that cover all revocation reasons (RFC 5280 section 4.2.1.13).
     var points: [[UInt8]] {
         var isCritical: UInt32 = 0
-        let value = LibraryBytes.take {
+        let value = GnuTLSBytes.take {
             gnutls_x509_crt_get_extension_by_oid2(self.certificate, "2.5.29.31", 0, $0, &isCritical)
         }
         var points = DERReader(DERReader((value ?? [])[...]).next(tag: 0x30) ?? [])
@@ -73,13 +73,13 @@ final class LibraryCertificate {
             var others = DERReader(point.take(tag: 0xA2) ?? [])
             var isOwn = others.rest.isEmpty
             while let other = others.takeAny() { isOwn = isOwn || other.content == self.issuer[...] }
-            if isOwn, let name { names += RevocationScope.names(ofPoint: name) }
+            if isOwn, let name { names += CRLScope.names(ofPoint: name) }
         }
         return names
     }
 
     /// Whether it was signed with another certificate's key.
-    func isSigned(by authority: LibraryCertificate) -> Bool {
+    func isSigned(by authority: GnuTLSCertificate) -> Bool {
         let algorithm = gnutls_x509_crt_get_signature_algorithm(self.certificate)
         guard let signed = SignedContent(self.der[...]) else { return false }
         // The TLS library has already enforced the algorithm policy.
@@ -93,8 +93,8 @@ final class LibraryCertificate {
         defer { gnutls_pubkey_deinit(key) }
         guard gnutls_pubkey_import_x509(key, self.certificate, 0) == GNUTLS_E_SUCCESS else { return false }
         let scheme = gnutls_sign_algorithm_t(rawValue: UInt32(algorithm))
-        return LibraryBytes.lend(signed.content) { content in
-            LibraryBytes.lend(signed.signature) { signature in
+        return GnuTLSBytes.lend(signed.content) { content in
+            GnuTLSBytes.lend(signed.signature) { signature in
                 gnutls_pubkey_verify_data2(key, scheme, flags, content, signature) >= 0
             }
         }

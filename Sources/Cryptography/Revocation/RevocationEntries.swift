@@ -1,5 +1,5 @@
 /// The entries of a CRL, by serial number (RFC 5280 section 5.3).
-struct RevocationEntries {
+struct CRLEntries {
     /// The reason code that cancels an earlier entry.
     private static let removal: UInt8 = 8
 
@@ -11,7 +11,7 @@ struct RevocationEntries {
     /// The first critical extension that is not understood.
     var unknown: String?
 
-    init(_ entries: ArraySlice<UInt8>, issuer: [UInt8]) throws(RevocationLists.Fault) {
+    init(_ entries: ArraySlice<UInt8>, issuer: [UInt8]) throws(CRLStore.LoadError) {
         var reader = DERReader(entries)
         var other: [UInt8]?
         while let entry = reader.take(tag: 0x30) {

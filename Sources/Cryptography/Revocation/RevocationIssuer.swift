@@ -1,5 +1,5 @@
 /// A CA and the revocation state from its CRLs.
-struct RevocationIssuer: Sendable {
+struct CRLIssuer: Sendable {
     /// Its subject, as `CN=Clients,O=Example`.
     let name: String
     /// One of the CA's certificates, in DER.
@@ -8,17 +8,17 @@ struct RevocationIssuer: Sendable {
     private let keyNames: [[UInt8]]
     private var revoked: Set<[UInt8]> = []
     /// When the CRLs expire, in Unix seconds, for each partition that they cover.
-    private var ends: [RevocationScope.Part: Int] = [:]
+    private var ends: [CRLScope.Partition: Int] = [:]
     private var hasPoints = false
     /// The `thisUpdate` of the newest CRL, in Unix seconds.
     let begin: Int
     let hasLists: Bool
     /// The reasons why some CRLs are incomplete.
-    private(set) var limits: [RevocationLists.Limit] = []
+    private(set) var limits: [CRLStore.Limitation] = []
     /// Until when the higher CAs' CRLs cover this CA's own certificate.
     var ownEnd = Int.min
 
-    init(_ certificates: [LibraryCertificate], lists: [RevocationList]) {
+    init(_ certificates: [GnuTLSCertificate], lists: [CRL]) {
         self.name = certificates.first?.name ?? ""
         self.certificate = certificates.first?.der ?? []
         self.keyNames = certificates.compactMap(\.keyName)
@@ -47,14 +47,14 @@ struct RevocationIssuer: Sendable {
         }
     }
 
-    func hasIssued(_ certificate: LibraryCertificate) -> Bool {
+    func hasIssued(_ certificate: GnuTLSCertificate) -> Bool {
         if let name = certificate.issuerKeyName, !self.keyNames.isEmpty { return self.keyNames.contains(name) }
         // Verify the signature only as a last resort, since it is the slowest step.
-        return LibraryCertificate(der: self.certificate).map { certificate.isSigned(by: $0) } ?? false
+        return GnuTLSCertificate(der: self.certificate).map { certificate.isSigned(by: $0) } ?? false
     }
 
     /// Until when the CRLs accept a certificate from this CA; `.min` if it is revoked or no CRL covers it.
-    func end(of certificate: LibraryCertificate) -> Int {
+    func end(of certificate: GnuTLSCertificate) -> Int {
         guard !self.revoked.contains(certificate.serial) else { return .min }
         let isOfAuthorities = certificate.isAuthority
         let points = self.hasPoints ? certificate.points : []

@@ -1,14 +1,14 @@
 import CGnuTLS
 
 /// A certificate revocation list (RFC 5280 section 5.1).
-struct RevocationList {
+struct CRL {
     /// The issuer's name in DER; `issuerName` has the form `CN=Clients,O=Example`.
     let issuer: [UInt8]
     let issuerName: String
     /// This and `nextUpdate` are in Unix seconds.
     let begin: Int
     let end: Int
-    let entries: RevocationEntries
+    let entries: CRLEntries
     /// The entries in DER.
     let bytes: ArraySlice<UInt8>
     private let signed: SignedContent
@@ -16,13 +16,13 @@ struct RevocationList {
     private let number: Number?
     /// The base CRL's number if this is a delta CRL.
     private let base: Number?
-    private let scope: RevocationScope
+    private let scope: CRLScope
     /// The issuing distribution point in DER, which identifies CRLs with the same scope.
     let scopeBytes: ArraySlice<UInt8>
     /// Why the CRL is incomplete; nil for a full CRL.
-    let limit: RevocationLists.Limit?
+    let limit: CRLStore.Limitation?
 
-    init(_ list: ArraySlice<UInt8>) throws(RevocationLists.Fault) {
+    init(_ list: ArraySlice<UInt8>) throws(CRLStore.LoadError) {
         guard let signed = SignedContent(list),
             var fields = DERReader(signed.content).next(tag: 0x30).map({ DERReader($0) })
         else { throw .noList }
@@ -40,7 +40,7 @@ struct RevocationList {
             head += field.whole
         }
         // GnuTLS takes a minute for 40,000 entries, so it gets the CRL without them.
-        guard fields.rest.isEmpty, let library = LibraryList(signed.replacing(content: head)) else { throw .noList }
+        guard fields.rest.isEmpty, let library = GnuTLSCRL(signed.replacing(content: head)) else { throw .noList }
         self.issuer = library.issuer
         self.issuerName = library.issuerName
         self.begin = library.begin
@@ -48,10 +48,10 @@ struct RevocationList {
         self.algorithm = library.algorithm
         self.signed = signed
         self.bytes = entries
-        self.entries = try RevocationEntries(entries, issuer: library.issuer)
+        self.entries = try CRLEntries(entries, issuer: library.issuer)
 
         var (number, base, unknown): (Number?, Number?, String?) = (nil, nil, self.entries.unknown)
-        var (scope, scopeBytes): (RevocationScope, ArraySlice<UInt8>) = (RevocationScope(), [])
+        var (scope, scopeBytes): (CRLScope, ArraySlice<UInt8>) = (CRLScope(), [])
         var reader = DERReader(DERReader(extensions).next(tag: 0x30) ?? [])
         while let one = CertificateExtension(&reader) {
             switch one.kind {
@@ -61,7 +61,7 @@ struct RevocationList {
                 if base == nil { unknown = unknown ?? one.name }
             case .scope:
                 scopeBytes = one.value
-                if let read = RevocationScope(one.value) { scope = read } else { unknown = unknown ?? one.name }
+                if let read = CRLScope(one.value) { scope = read } else { unknown = unknown ?? one.name }
             case .issuerName, .authorityKey, .newestChanges: break
             default: if one.isCritical { unknown = unknown ?? one.name }
             }
@@ -72,7 +72,7 @@ struct RevocationList {
     }
 
     /// The partitions of the CA's certificates that this CRL covers completely.
-    var parts: [RevocationScope.Part] {
+    var parts: [CRLScope.Partition] {
         switch self.limit {
         case .unknown, .changes: []
         default: self.scope.parts
@@ -80,12 +80,12 @@ struct RevocationList {
     }
 
     /// Verifies the signature; the validity period is checked on use.
-    func isSigned(by authority: LibraryCertificate) -> Bool {
+    func isSigned(by authority: GnuTLSCertificate) -> Bool {
         authority.signsLists && authority.hasSigned(self.signed, by: self.algorithm)
     }
 
     /// Whether this is a delta CRL that brings another CRL up to date (section 5.2.4).
-    func updates(_ list: RevocationList) -> Bool {
+    func updates(_ list: CRL) -> Bool {
         guard self.limit == .changes, self.scopeBytes == list.scopeBytes,
             let base = self.base, let number = self.number, let other = list.number
         else { return false }
@@ -93,7 +93,7 @@ struct RevocationList {
     }
 
     /// Orders by CRL number; for equal numbers, a delta CRL comes first.
-    func isOlder(than list: RevocationList) -> Bool {
+    func isOlder(than list: CRL) -> Bool {
         // A CRL without a number counts as the newest.
         guard let number = self.number else { return false }
         guard let other = list.number else { return true }
@@ -117,7 +117,7 @@ struct RevocationList {
     }
 }
 
-private struct LibraryList {
+private struct GnuTLSCRL {
     let issuer: [UInt8]
     let issuerName: String
     let begin: Int
@@ -128,10 +128,10 @@ private struct LibraryList {
         var made: gnutls_x509_crl_t?
         guard gnutls_x509_crl_init(&made) == GNUTLS_E_SUCCESS, let list = made else { return nil }
         defer { gnutls_x509_crl_deinit(list) }
-        guard LibraryBytes.lend(der, { gnutls_x509_crl_import(list, $0, GNUTLS_X509_FMT_DER) }) == GNUTLS_E_SUCCESS
+        guard GnuTLSBytes.lend(der, { gnutls_x509_crl_import(list, $0, GNUTLS_X509_FMT_DER) }) == GNUTLS_E_SUCCESS
         else { return nil }
-        self.issuer = LibraryBytes.take { gnutls_x509_crl_get_raw_issuer_dn(list, $0) } ?? []
-        let name = LibraryBytes.take { gnutls_x509_crl_get_issuer_dn3(list, $0, 0) }
+        self.issuer = GnuTLSBytes.take { gnutls_x509_crl_get_raw_issuer_dn(list, $0) } ?? []
+        let name = GnuTLSBytes.take { gnutls_x509_crl_get_issuer_dn3(list, $0, 0) }
         self.issuerName = String(decoding: name ?? [], as: UTF8.self)
         self.begin = gnutls_x509_crl_get_this_update(list)
         let time = gnutls_x509_crl_get_next_update(list)

@@ -1,7 +1,7 @@
 /// The certificates that a CRL covers (RFC 5280 section 5.2.5); by default, all that its CA issued.
-struct RevocationScope {
+struct CRLScope {
     /// A subset of a CA's certificates.
-    struct Part: Hashable {
+    struct Partition: Hashable {
         /// Whether it holds CA or end-entity certificates.
         let isOfAuthorities: Bool
         /// The distribution point's name in DER; empty for all certificates.
@@ -11,7 +11,7 @@ struct RevocationScope {
     private var skipsClients = false
     private var skipsAuthorities = false
     private var points: [[UInt8]] = []
-    private(set) var limit: RevocationLists.Limit?
+    private(set) var limit: CRLStore.Limitation?
 
     /// The scope of a CRL without an issuing distribution point.
     init() {}
@@ -41,11 +41,11 @@ struct RevocationScope {
     }
 
     /// The partitions that the CRL covers completely.
-    var parts: [Part] {
+    var parts: [Partition] {
         if self.limit == .reasons || self.limit == .attributes { return [] }
         let kinds = (self.skipsClients ? [] : [false]) + (self.skipsAuthorities ? [] : [true])
         return kinds.flatMap { kind in
-            (self.points.isEmpty ? [[]] : self.points).map { Part(isOfAuthorities: kind, point: $0) }
+            (self.points.isEmpty ? [[]] : self.points).map { Partition(isOfAuthorities: kind, point: $0) }
         }
     }
 

@@ -22,12 +22,12 @@ extension Demo {
         }
         try hold(until: .now + Self.settling)
         let window = max(.milliseconds(700), (due - ContinuousClock.now - Self.settling) / 2)
-        story.tell("\(Self.comparisonRate) requests a second, to the cluster for \(DemoNumbers.seconds(window)) ...")
+        story.tell("\(Self.comparisonRate) requests a second, to the cluster for \(DemoNumberFormat.seconds(window)) ...")
         let with = try measure(window)
         isAtCluster = false
         try order(.ports(loners.map(\.port)))
         try hold(until: .now + Self.settling)
-        story.tell("  ... and to the same three nodes without a cluster for \(DemoNumbers.seconds(window))")
+        story.tell("  ... and to the same three nodes without a cluster for \(DemoNumberFormat.seconds(window))")
         let without = try measure(window)
         let result = DemoComparison(rate: Self.comparisonRate, with: with, without: without)
         comparison = result
@@ -35,15 +35,15 @@ extension Demo {
         if script.repeats { try returnToCluster() }
     }
 
-    private func measure(_ window: Duration) throws -> DemoComparison.Side {
+    private func measure(_ window: Duration) throws -> DemoComparison.RunResult {
         try order(.window)
-        let first = BackendLine.moment(at: .now())
+        let first = DemoBackendReport.moment(at: .now())
         let began = ContinuousClock.now
-        evenness = Evenness(weights: DemoBackendKind.allCases.map(\.weight), moments: first...Int.max)
+        evenness = LoadEvenness(weights: DemoBackendKind.allCases.map(\.weight), moments: first...Int.max)
         try hold(until: began + window)
         let report = try order(.window)
         defer { evenness = nil }
-        return DemoComparison.Side(
+        return DemoComparison.RunResult(
             seconds: (ContinuousClock.now - began).inSeconds,
             answers: report.windowAnswers,
             maxOverMean: evenness?.maxOverMean,

@@ -13,19 +13,19 @@ extension Demo {
         let took = try waitForAll { $0.state == .draining && $0.name == kind.rawValue }
         story.tell(
             "drain of \(target) requested via \(drainer.name), \(inFlight) in flight there: "
-                + DemoNumbers.outcome(took, "applied on all three")
+                + DemoNumberFormat.outcome(took, "applied on all three")
         )
         let idle = try wait(atMost: .seconds(5)) { self.inFlight(at: kind) == 0 }
         if idle == nil {
             story.tell("  it still has requests in flight")
         } else {
-            let took = DemoNumbers.whole(ContinuousClock.now - began)
+            let took = DemoNumberFormat.whole(ContinuousClock.now - began)
             story.tell("  nothing in flight there any more after \(took); none was cut off")
         }
         try hold(until: due - max(.zero, due - began) * 0.3)
         try command(.drain(false), kind, at: undrainer)
         let undone = try waitForAll { $0.state == .up && $0.name == kind.rawValue }
-        story.tell("  undrain requested via \(undrainer.name): \(DemoNumbers.outcome(undone, "applied on all three"))")
+        story.tell("  undrain requested via \(undrainer.name): \(DemoNumberFormat.outcome(undone, "applied on all three"))")
         try hold(until: due)
     }
 

@@ -17,11 +17,11 @@ extension Demo {
         )
         let watchers = others.map(\.name).joined(separator: " and ")
         if try waitForState(of: node, among: others, atMost: .seconds(5), where: { $0 != .alive }) {
-            let took = DemoNumbers.whole(ContinuousClock.now - killed)
+            let took = DemoNumberFormat.whole(ContinuousClock.now - killed)
             story.tell("  \(watchers) suspect it after \(took); its clients failed over to them")
         }
         if try waitForState(of: node, among: others, atMost: .seconds(10), where: { $0 == .dead }) {
-            story.tell("  they declare it dead after \(DemoNumbers.whole(ContinuousClock.now - killed))")
+            story.tell("  they declare it dead after \(DemoNumberFormat.whole(ContinuousClock.now - killed))")
             tellCounts(of: others)
         } else {
             story.tell("  they did not declare it dead within 10 s")
@@ -39,9 +39,9 @@ extension Demo {
         try startMember(node)
         try awaitReady(node)
         try order(.back(0, port: node.port))
-        let ready = DemoNumbers.whole(ContinuousClock.now - began)
+        let ready = DemoNumberFormat.whole(ContinuousClock.now - began)
         let joined = try wait(atMost: .seconds(5)) { self.nodes.allSatisfy { self.seesAll($0) } }
-        let took = DemoNumbers.whole(ContinuousClock.now - began)
+        let took = DemoNumberFormat.whole(ContinuousClock.now - began)
         let outcome = joined == nil ? "not all see it yet" : "all see it after \(took)"
         story.tell("  \(node.name) started again: ready after \(ready), its clients are back; \(outcome)")
     }

@@ -17,7 +17,7 @@ extension Demo {
         let took = try waitForAll { $0.weight == weight && $0.name == kind.rawValue }
         story.tell(
             "weight of \(target) \(kind.weight) -> \(weight) requested via \(node.name): "
-                + DemoNumbers.outcome(took, "applied on all three")
+                + DemoNumberFormat.outcome(took, "applied on all three")
         )
         let second = requestsByNode()
         try hold(until: due - length * 0.1)
@@ -28,7 +28,7 @@ extension Demo {
         )
         try command(.weight(nil), kind, at: node)
         let undone = try waitForAll { $0.weight == kind.weight && $0.name == kind.rawValue }
-        story.tell("  back to \(kind.weight): \(DemoNumbers.outcome(undone, "applied on all three"))")
+        story.tell("  back to \(kind.weight): \(DemoNumberFormat.outcome(undone, "applied on all three"))")
         try hold(until: due)
     }
 

@@ -1,7 +1,7 @@
 import NIOCore
 
 /// A demo backend's counters and in-flight samples, printed as one line on its stdout.
-struct BackendLine: Equatable {
+struct DemoBackendReport: Equatable {
     /// The sampling interval.
     ///
     /// All processes share the system clock, so their ticks align.

@@ -10,7 +10,7 @@ package enum BackendProcess {
         let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
         let loop = group.next()
         let behaviour = try await loop.submit {
-            NIOLoopBound(DemoBehaviour(kind, start: .now()), eventLoop: loop)
+            NIOLoopBound(DemoBackendSimulator(kind, start: .now()), eventLoop: loop)
         }.get()
         let channel = try await ServerBootstrap(group: group)
             .serverChannelOption(.backlog, value: 256)

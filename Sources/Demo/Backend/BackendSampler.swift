@@ -7,18 +7,18 @@ import Terminal
 final class BackendSampler {
     private static let momentsPerLine = 20
 
-    private let behaviour: DemoBehaviour
+    private let behaviour: DemoBackendSimulator
     private let loop: any EventLoop
-    private var report = BackendLine()
+    private var report = DemoBackendReport()
 
-    init(_ behaviour: DemoBehaviour, loop: any EventLoop) {
+    init(_ behaviour: DemoBackendSimulator, loop: any EventLoop) {
         self.behaviour = behaviour
         self.loop = loop
     }
 
     /// Samples until the event loop shuts down.
     func start() {
-        let next = UInt64(BackendLine.moment(at: .now()) + 1) * UInt64(BackendLine.interval.nanoseconds)
+        let next = UInt64(DemoBackendReport.moment(at: .now()) + 1) * UInt64(DemoBackendReport.interval.nanoseconds)
         loop.assumeIsolated().scheduleTask(deadline: .uptimeNanoseconds(next)) {
             self.look()
             self.start()
@@ -26,7 +26,7 @@ final class BackendSampler {
     }
 
     private func look() {
-        report.samples.append(.init(moment: BackendLine.moment(at: .now()), inFlight: behaviour.inFlight))
+        report.samples.append(.init(moment: DemoBackendReport.moment(at: .now()), inFlight: behaviour.inFlight))
         guard report.samples.count >= Self.momentsPerLine else { return }
         report.requests = behaviour.requests
         report.failures = behaviour.failures

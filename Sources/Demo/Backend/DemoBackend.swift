@@ -4,7 +4,7 @@ final class DemoBackend {
     let process: ChildProcess
     /// The listen port, or 0 until the backend reports it.
     private(set) var port = 0
-    private(set) var latest = BackendLine()
+    private(set) var latest = DemoBackendReport()
     private var reader: LineReader
 
     init(kind: DemoBackendKind, log: String) throws {
@@ -26,12 +26,12 @@ final class DemoBackend {
     }
 
     /// Reads the available output and returns the new samples.
-    func read() -> [BackendLine.Sample] {
-        var samples: [BackendLine.Sample] = []
+    func read() -> [DemoBackendReport.Sample] {
+        var samples: [DemoBackendReport.Sample] = []
         for line in reader.lines(timeout: 0) {
             if port == 0 {
                 port = Int(line) ?? 0
-            } else if let report = BackendLine(line: line) {
+            } else if let report = DemoBackendReport(line: line) {
                 latest = report
                 samples += report.samples
             }

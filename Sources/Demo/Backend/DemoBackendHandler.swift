@@ -9,12 +9,12 @@ final class DemoBackendHandler: ChannelInboundHandler {
     private static let limits = HeadLimits(headerSize: 32 * 1024, headerFields: 100)
 
     private let name: String
-    private let behaviour: DemoBehaviour
+    private let behaviour: DemoBackendSimulator
     private let parser = HeadParser()
     private var received = ByteBuffer()
     private var isAnswering = false
 
-    init(name: String, behaviour: DemoBehaviour) {
+    init(name: String, behaviour: DemoBackendSimulator) {
         self.name = name
         self.behaviour = behaviour
     }

@@ -3,7 +3,7 @@ import NIOCore
 /// Simulates a demo backend's latency and failures.
 ///
 /// Confined to its event loop.
-final class DemoBehaviour {
+final class DemoBackendSimulator {
     /// The backend's reaction to a request.
     enum Reaction: Equatable {
         case answer(status: Int, after: TimeAmount)

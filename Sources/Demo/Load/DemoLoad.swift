@@ -1,5 +1,5 @@
 /// The parent process's handle to the load generator.
-final class DemoLoad {
+final class DemoLoadGenerator {
     let process: ChildProcess
     private(set) var report = LoadResults()
     private var reader: LineReader
@@ -19,7 +19,7 @@ final class DemoLoad {
     /// Sends a command.
     ///
     /// ``takeResponse()`` returns the report that acknowledges it.
-    func give(_ order: LoadOrder) {
+    func give(_ order: LoadGeneratorCommand) {
         orders += 1
         answer = nil
         _ = process.say(order.line)

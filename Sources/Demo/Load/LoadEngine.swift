@@ -38,7 +38,7 @@ final class LoadEngine {
     var isIdle: Bool { inFlight == 0 }
 
     /// Executes a command and returns the report that acknowledges it.
-    func follow(_ order: LoadOrder) -> LoadResults {
+    func follow(_ order: LoadGeneratorCommand) -> LoadResults {
         targets.follow(order)
         statistics.recordOrder()
         let report = statistics.current

@@ -1,5 +1,5 @@
 /// A command to the load generator, sent as a line on its stdin.
-enum LoadOrder: Equatable {
+enum LoadGeneratorCommand: Equatable {
     /// Send new requests to the nodes on these ports, letting in-flight requests finish.
     case ports([Int])
     /// The node at this index is about to be killed, so its lost requests are expected.

@@ -23,7 +23,7 @@ package enum LoadProcess {
         }.get()
         ParentWatch.start(
             line: { line in
-                guard let order = LoadOrder(line: line) else { return }
+                guard let order = LoadGeneratorCommand(line: line) else { return }
                 loop.execute { Console.print(engine.value.follow(order).line) }
             },
             end: { loop.execute { engine.value.end() } }

@@ -24,7 +24,7 @@ struct LoadTargets {
     }
 
     /// Applies the commands that concern nodes.
-    mutating func follow(_ order: LoadOrder) {
+    mutating func follow(_ order: LoadGeneratorCommand) {
         switch order {
         case .ports(let ports):
             for (node, port) in zip(targets.indices, ports) { replace(node, port: port) }

@@ -1,5 +1,5 @@
 struct DemoConfiguration {
-    struct ClusterPart {
+    struct ClusterSection {
         var keyFile: String
         /// The gossip addresses of live members.
         var seeds: [String]
@@ -12,7 +12,7 @@ struct DemoConfiguration {
     var adminSocket: String
     var stateDirectory: String
     /// Nil for a standalone node.
-    var cluster: ClusterPart?
+    var cluster: ClusterSection?
 
     var yaml: String {
         var text = """

@@ -31,7 +31,7 @@ final class DemoNode {
     /// Starts the node's process.
     ///
     /// Poll ``isReady()`` to learn when it serves.
-    func start(_ backends: [(kind: DemoBackendKind, port: Int)], cluster: DemoConfiguration.ClusterPart?) throws {
+    func start(_ backends: [(kind: DemoBackendKind, port: Int)], cluster: DemoConfiguration.ClusterSection?) throws {
         let configuration = DemoConfiguration(
             name: name,
             backends: backends,

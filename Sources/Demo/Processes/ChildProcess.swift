@@ -9,7 +9,7 @@ final class ChildProcess {
         var description: String { "cannot start \(name): \(String(cString: strerror(code)))" }
     }
 
-    enum Ending: Equatable {
+    enum Termination: Equatable {
         case exited(Int32)
         case killed(signal: Int32)
     }
@@ -19,7 +19,7 @@ final class ChildProcess {
     let output: Int32
     let pid: pid_t
     private var input: Int32
-    private var knownEnding: Ending?
+    private var knownEnding: Termination?
 
     /// Starts `apus ARGUMENTS` in a new process group, with stderr redirected to the file `log`.
     init(name: String, arguments: [String], log: String) throws {
@@ -71,7 +71,7 @@ final class ChildProcess {
     }
 
     /// How the child exited, or nil while it is running.
-    var ending: Ending? {
+    var ending: Termination? {
         if let knownEnding { return knownEnding }
         var status: Int32 = 0
         guard waitpid(pid, &status, WNOHANG) == pid else { return nil }
@@ -81,7 +81,7 @@ final class ChildProcess {
     }
 
     /// Waits for the child to exit, and kills it at the deadline.
-    func waitForEnd(until deadline: ContinuousClock.Instant) -> Ending {
+    func waitForEnd(until deadline: ContinuousClock.Instant) -> Termination {
         while true {
             if let ending { return ending }
             if ContinuousClock.now >= deadline { kill(pid, SIGKILL) }

@@ -1,5 +1,5 @@
 /// A scenario that the demo plays.
-enum DemoAct: String, CaseIterable {
+enum DemoScenario: String, CaseIterable {
     /// A backend's weight is changed through one node.
     case weight
     /// A backend is drained through one node.

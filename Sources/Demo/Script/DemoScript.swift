@@ -2,16 +2,16 @@
 struct DemoScript: Equatable {
     /// A scenario and its allotted time.
     struct Slot: Equatable {
-        var act: DemoAct
+        var act: DemoScenario
         var length: Duration
     }
 
     /// The scenarios by priority.
     ///
     /// The first is the last to be dropped when time is short.
-    private static let importance: [DemoAct] = [.comparison, .drain, .weight, .kill]
+    private static let importance: [DemoScenario] = [.comparison, .drain, .weight, .kill]
     /// The scenarios that repeat if there is spare time.
-    private static let cycle: [DemoAct] = [.weight, .drain, .kill]
+    private static let cycle: [DemoScenario] = [.weight, .drain, .kill]
     private static let leadMin = Duration.milliseconds(500)
     private static let lead = Duration.seconds(3)
 
@@ -19,7 +19,7 @@ struct DemoScript: Equatable {
     var lead: Duration
     /// The scenarios in playing order.
     var slots: [Slot]
-    var omitted: [DemoAct]
+    var omitted: [DemoScenario]
     /// Whether the script loops.
     var repeats: Bool
 
@@ -27,21 +27,21 @@ struct DemoScript: Equatable {
     init(seconds: Int?) {
         guard let seconds else {
             lead = Self.lead
-            slots = DemoAct.allCases.map { Slot(act: $0, length: $0.length) }
+            slots = DemoScenario.allCases.map { Slot(act: $0, length: $0.length) }
             omitted = []
             repeats = true
             return
         }
         repeats = false
         let all = Duration.seconds(seconds)
-        var acts: [DemoAct] = []
+        var acts: [DemoScenario] = []
         var least = Self.leadMin
         for act in Self.importance where least + act.lengthMin <= all {
             acts.append(act)
             least += act.lengthMin
         }
-        omitted = DemoAct.allCases.filter { !acts.contains($0) }
-        acts = DemoAct.allCases.filter(acts.contains)
+        omitted = DemoScenario.allCases.filter { !acts.contains($0) }
+        acts = DemoScenario.allCases.filter(acts.contains)
         // Distribute the time above the minimums in proportion to the extra time that each scenario prefers.
         let wanted = acts.reduce(Self.lead) { $0 + $1.length }
         let part = min(1, (all - least) / max(wanted - least, .nanoseconds(1)))

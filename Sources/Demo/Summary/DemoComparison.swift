@@ -2,7 +2,7 @@ import Control
 
 /// The results of sending the same traffic to clustered and to standalone nodes.
 struct DemoComparison: Equatable {
-    struct Side: Equatable {
+    struct RunResult: Equatable {
         /// The measurement's duration.
         var seconds: Double
         var answers: Int
@@ -15,8 +15,8 @@ struct DemoComparison: Equatable {
 
     /// Requests a second.
     var rate: Int
-    var with: Side
-    var without: Side
+    var with: RunResult
+    var without: RunResult
 
     var lines: [String] {
         var table = TextTable([
@@ -25,9 +25,9 @@ struct DemoComparison: Equatable {
         ])
         for (name, side) in [("clustered nodes", with), ("standalone nodes", without)] {
             table.add([
-                name, Self.text(side.seconds, decimals: 1), DemoNumbers.count(side.answers),
-                side.maxOverMean.map { Self.text($0, decimals: 2) } ?? "-", DemoNumbers.milliseconds(side.p50),
-                DemoNumbers.milliseconds(side.p99),
+                name, Self.text(side.seconds, decimals: 1), DemoNumberFormat.count(side.answers),
+                side.maxOverMean.map { Self.text($0, decimals: 2) } ?? "-", DemoNumberFormat.milliseconds(side.p50),
+                DemoNumberFormat.milliseconds(side.p99),
             ])
         }
         return table.lines

@@ -4,10 +4,10 @@ import Control
 struct DemoSummary {
     var load: LoadResults
     /// Each backend's final report.
-    var backends: [(kind: DemoBackendKind, line: BackendLine)]
+    var backends: [(kind: DemoBackendKind, line: DemoBackendReport)]
     /// Nil if the comparison did not run.
     var comparison: DemoComparison?
-    var omitted: [DemoAct]
+    var omitted: [DemoScenario]
     var elapsed: Duration
 
     var lines: [String] {
@@ -27,21 +27,21 @@ struct DemoSummary {
     private var facts: [String] {
         let seconds = max(elapsed.inSeconds, 0.001)
         var facts = TextTable([
-            ("requests", .left), (DemoNumbers.count(load.answered + load.broken + load.cut), .left),
+            ("requests", .left), (DemoNumberFormat.count(load.answered + load.broken + load.cut), .left),
         ])
-        facts.add(["rate", "\(DemoNumbers.count(Int(Double(load.answered) / seconds))) responses per second"])
+        facts.add(["rate", "\(DemoNumberFormat.count(Int(Double(load.answered) / seconds))) responses per second"])
         let classes = load.answers.enumerated().filter { $0.element > 0 }
-            .map { "\($0.offset + 1)xx \(DemoNumbers.count($0.element))" }
+            .map { "\($0.offset + 1)xx \(DemoNumberFormat.count($0.element))" }
         facts.add(["responses", classes.isEmpty ? "none" : classes.joined(separator: ", ")])
-        facts.add(["latency", "p50 \(DemoNumbers.milliseconds(load.p50)), p99 \(DemoNumbers.milliseconds(load.p99))"])
+        facts.add(["latency", "p50 \(DemoNumberFormat.milliseconds(load.p50)), p99 \(DemoNumberFormat.milliseconds(load.p99))"])
         facts.add([
             "failures seen by clients",
-            "\(DemoNumbers.count(load.failures)) "
-                + "(\(DemoNumbers.count(load.answers[4])) got 5xx, \(DemoNumbers.count(load.broken)) got no response)",
+            "\(DemoNumberFormat.count(load.failures)) "
+                + "(\(DemoNumberFormat.count(load.answers[4])) got 5xx, \(DemoNumberFormat.count(load.broken)) got no response)",
         ])
-        facts.add(["cut off by kill -9", "\(DemoNumbers.count(load.cut)) (on purpose; not among the failures)"])
-        facts.add(["went to another node", "\(DemoNumbers.count(load.moved))"])
-        if load.heldBack > 0 { facts.add(["not sent", "\(DemoNumbers.count(load.heldBack)) (too many in flight)"]) }
+        facts.add(["cut off by kill -9", "\(DemoNumberFormat.count(load.cut)) (on purpose; not among the failures)"])
+        facts.add(["went to another node", "\(DemoNumberFormat.count(load.moved))"])
+        if load.heldBack > 0 { facts.add(["not sent", "\(DemoNumberFormat.count(load.heldBack)) (too many in flight)"]) }
         return facts.lines
     }
 
@@ -52,8 +52,8 @@ struct DemoSummary {
         let total = backends.reduce(0) { $0 + $1.line.requests }
         for backend in backends {
             table.add([
-                backend.kind.rawValue, backend.kind.behaviour, DemoNumbers.count(backend.line.requests),
-                DemoNumbers.percent(backend.line.requests, of: total), DemoNumbers.count(backend.line.failures),
+                backend.kind.rawValue, backend.kind.behaviour, DemoNumberFormat.count(backend.line.requests),
+                DemoNumberFormat.percent(backend.line.requests, of: total), DemoNumberFormat.count(backend.line.failures),
             ])
         }
         return table.lines

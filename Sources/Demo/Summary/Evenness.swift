@@ -1,7 +1,7 @@
 /// Measures load imbalance as the maximum over the mean of the backends' weighted in-flight counts.
 ///
 /// A value of 1 is perfectly even.
-struct Evenness {
+struct LoadEvenness {
     private let weights: [Int]
     private let moments: ClosedRange<Int>
     private var counts: [Int: [Int?]] = [:]
@@ -13,7 +13,7 @@ struct Evenness {
     }
 
     /// Adds a backend's samples.
-    mutating func add(_ samples: [BackendLine.Sample], of backend: Int) {
+    mutating func add(_ samples: [DemoBackendReport.Sample], of backend: Int) {
         for sample in samples where moments.contains(sample.moment) {
             counts[sample.moment, default: Array(repeating: nil, count: weights.count)][backend] = sample.inFlight
         }

@@ -1,4 +1,4 @@
-enum DemoNumbers {
+enum DemoNumberFormat {
     /// Groups thousands: `12,345`.
     static func count(_ value: Int) -> String {
         let digits = String(value.magnitude)

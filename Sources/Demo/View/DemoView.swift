@@ -4,7 +4,7 @@ import Terminal
 
 /// Renders the demo's live screen from the current snapshot, using the previous one for rates.
 struct DemoView {
-    struct Moment {
+    struct Snapshot {
         var time: ContinuousClock.Instant
         var page: String
         var nodes: [String]
@@ -14,15 +14,15 @@ struct DemoView {
         /// Each node's view of the backends, or nil for a node that is down.
         var reports: [[BackendReport]?]
         /// Each backend's latest report.
-        var backends: [(kind: DemoBackendKind, line: BackendLine)]
+        var backends: [(kind: DemoBackendKind, line: DemoBackendReport)]
         var load: LoadResults
     }
 
     /// The number of event log lines shown.
     private static let storyLinesMax = 8
 
-    let now: Moment
-    let before: Moment?
+    let now: Snapshot
+    let before: Snapshot?
 
     func lines(elapsed: Duration, story: [String]) -> [ScreenLine] {
         let title =
@@ -84,12 +84,12 @@ struct DemoView {
 
     private var loadLines: [ScreenLine] {
         let load = now.load
-        let latency = "p50 \(DemoNumbers.milliseconds(load.p50)), p99 \(DemoNumbers.milliseconds(load.p99))"
-        let failures = "failures seen by clients: \(DemoNumbers.count(load.failures))"
+        let latency = "p50 \(DemoNumberFormat.milliseconds(load.p50)), p99 \(DemoNumberFormat.milliseconds(load.p99))"
+        let failures = "failures seen by clients: \(DemoNumberFormat.count(load.failures))"
         return [
             ScreenLine(
                 text: "clients: \(perSecond(load.answered, before?.load.answered)) responses per second, "
-                    + "\(DemoNumbers.count(load.answered)) in all, \(latency)"
+                    + "\(DemoNumberFormat.count(load.answered)) in all, \(latency)"
             ),
             ScreenLine(
                 text: "\(failures); cut off by kill -9: \(load.cut); went to another node: \(load.moved)",
@@ -107,7 +107,7 @@ struct DemoView {
     private func perSecond(_ count: Int, _ earlier: Int?) -> String {
         guard let before, let earlier else { return "-" }
         let seconds = max((now.time - before.time).inSeconds, 0.001)
-        return DemoNumbers.count(Int((Double(max(0, count - earlier)) / seconds).rounded()))
+        return DemoNumberFormat.count(Int((Double(max(0, count - earlier)) / seconds).rounded()))
     }
 }
 

@@ -5,8 +5,8 @@ import Synchronization
 /// Sends a GET request to a container engine.
 ///
 /// `onChunk`: If set, receives the body of a 200 response as it streams in, and the returned body is empty.
-package typealias EngineRequest =
-    @Sendable (_ path: String, _ timeout: Duration, _ piece: (@Sendable ([UInt8]) -> Void)?) async -> ListAnswer
+package typealias ContainerEngineRequest =
+    @Sendable (_ path: String, _ timeout: Duration, _ piece: (@Sendable ([UInt8]) -> Void)?) async -> ListFetchResult
 
 /// Watches a Docker-compatible engine and publishes the configuration from container labels.
 package struct ContainerWatch: Sendable {
@@ -26,9 +26,9 @@ package struct ContainerWatch: Sendable {
         "event":["start","die","pause","unpause","rename","health_status","connect","disconnect"]}
         """
 
-    private let ask: EngineRequest
+    private let ask: ContainerEngineRequest
     private let reader: LabelReader
-    private let networks: @Sendable () -> OwnNetworks
+    private let networks: @Sendable () -> LocalNetworks
     private let quietTime: Duration
     private let pause: Duration
 
@@ -37,10 +37,10 @@ package struct ContainerWatch: Sendable {
     /// - Parameters:
     ///   - request: Sends requests to the engine.
     ///   - reader: Parses labels for the listeners that containers may add routes to.
-    package init(asking ask: @escaping EngineRequest, reader: LabelReader) {
+    package init(asking ask: @escaping ContainerEngineRequest, reader: LabelReader) {
         self.init(asking: ask, reader: reader, quietTime: .milliseconds(200), pause: .seconds(1)) {
-            let file = try? NamedFile(path: OwnNetworks.path, sizeMax: 1 << 20)
-            return OwnNetworks(String(decoding: file?.bytes ?? [], as: UTF8.self))
+            let file = try? FileContents(path: LocalNetworks.path, sizeMax: 1 << 20)
+            return LocalNetworks(String(decoding: file?.bytes ?? [], as: UTF8.self))
         }
     }
 
@@ -48,11 +48,11 @@ package struct ContainerWatch: Sendable {
     ///
     /// `debounceInterval`: The quiet time that ends a burst of events. `retryDelay`: The initial backoff.
     init(
-        asking ask: @escaping EngineRequest,
+        asking ask: @escaping ContainerEngineRequest,
         reader: LabelReader,
         quietTime: Duration,
         pause: Duration,
-        networks: @escaping @Sendable () -> OwnNetworks
+        networks: @escaping @Sendable () -> LocalNetworks
     ) {
         (self.ask, self.reader, self.networks) = (ask, reader, networks)
         (self.quietTime, self.pause) = (quietTime, pause)
@@ -94,7 +94,7 @@ package struct ContainerWatch: Sendable {
     }
 
     /// The result of one watch attempt.
-    private enum End {
+    private enum WatchResult {
         /// The event stream ended normally.
         case over
         case broken(String)
@@ -105,7 +105,7 @@ package struct ContainerWatch: Sendable {
     /// Publishes the state now and after each burst of events, until the stream ends.
     ///
     /// `eventsError`: The previous attempt's event stream error, if any.
-    private func follow(_ delay: String?, _ tell: (SourceState) -> Void) async -> End {
+    private func follow(_ delay: String?, _ tell: (SourceState) -> Void) async -> WatchResult {
         // Negotiate the API version, because engines reject versions that are too old or too new.
         let ping = await self.ask("/_ping", Self.timeout, nil)
         guard case .answer(200, _, _) = ping else { return .broken(ping.fault(of: "/_ping")) }
@@ -116,7 +116,7 @@ package struct ContainerWatch: Sendable {
         ringer.yield(count.next())
         let events = Task {
             defer { ringer.finish() }
-            let path = "\(version)/events?filters=\(PercentText.encode(Self.events))"
+            let path = "\(version)/events?filters=\(PercentEncoding.encode(Self.events))"
             return await self.ask(path, Self.eventTime) { _ in ringer.yield(count.next()) }
         }
         var listed = 0
@@ -159,7 +159,7 @@ private final class Counter: Sendable {
     func next() -> Int { self.count.wrappingAdd(1, ordering: .relaxed).newValue }
 }
 
-extension ListAnswer {
+extension ListFetchResult {
     /// An error message whose implied subject is the engine.
     fileprivate func fault(of path: String) -> String {
         switch self {

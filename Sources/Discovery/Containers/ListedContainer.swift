@@ -31,7 +31,7 @@ struct ListedContainer: Decodable {
         var mode: String?
     }
 
-    private struct Place: Decodable {
+    private struct NetworkEndpoint: Decodable {
         enum CodingKeys: String, CodingKey {
             case address = "IPAddress"
             case longAddress = "GlobalIPv6Address"
@@ -44,7 +44,7 @@ struct ListedContainer: Decodable {
     private struct Settings: Decodable {
         enum CodingKeys: String, CodingKey { case networks = "Networks" }
 
-        var networks: [String: Place]?
+        var networks: [String: NetworkEndpoint]?
     }
 
     private var id: String
@@ -58,7 +58,7 @@ struct ListedContainer: Decodable {
     private var settings: Settings?
 
     /// Decodes leniently, so that one invalid entry does not fail the list.
-    private struct Attempt: Decodable {
+    private struct LenientEntry: Decodable {
         var container: ListedContainer?
 
         init(from decoder: any Decoder) { container = try? ListedContainer(from: decoder) }
@@ -70,7 +70,7 @@ struct ListedContainer: Decodable {
     ///
     /// `isShared`: Whether this node is on the network of an address.
     static func containers(in answer: [UInt8], isShared: (String) -> Bool) -> [Container]? {
-        guard let elements = try? JSONDecoder().decode([Attempt].self, from: Data(answer)) else { return nil }
+        guard let elements = try? JSONDecoder().decode([LenientEntry].self, from: Data(answer)) else { return nil }
         let listed = elements.compactMap(\.container)
         return listed.map { own in
             // A container that shares another's network namespace has no addresses or ports itself.

@@ -3,7 +3,7 @@ import Base
 /// The IPv4 networks that this node's interfaces are in.
 ///
 /// On a host these are all bridges of its containers; in a container, the networks that it was given.
-struct OwnNetworks: Sendable {
+struct LocalNetworks: Sendable {
     /// The kernel's routing table.
     static let path = "/proc/net/route"
 

@@ -11,7 +11,7 @@ package struct BackendFile: Sendable {
     /// Identifies the version of the file that was read; nil when there was none.
     let stamp: FileStamp?
     /// The backend list or the error.
-    package let answer: NameAnswer<ListedBackend>
+    package let answer: DiscoveryResult<BackendListEntry>
     package var isMissing: Bool { stamp == nil }
 
     /// Reads a file.
@@ -40,7 +40,7 @@ package struct BackendFile: Sendable {
         }
         do throws(ReadFailure) {
             let bytes = try Self.bytes(of: descriptor, size: Int(status.st_size))
-            answer = NameAnswer(list: bytes, named: path, lifetime: Self.lifetime)
+            answer = DiscoveryResult(list: bytes, named: path, lifetime: Self.lifetime)
         } catch {
             answer = .failed(reason: "cannot be read: \(Self.text(error.code))")
         }

@@ -7,9 +7,9 @@ import Synchronization
 /// Checking the metadata at the path notices every way to change a file: writing it, replacing it by `mv`, and redirecting a
 /// symbolic link, as Kubernetes does for a ConfigMap. It also works where the system reports no changes, such as on network
 /// disks.
-final class BackendFiles: Sendable {
+final class BackendFileWatcher: Sendable {
     /// Receives the current list from a file.
-    typealias Handler = @Sendable (_ path: String, _ answer: NameAnswer<ListedBackend>) -> Void
+    typealias Handler = @Sendable (_ path: String, _ answer: DiscoveryResult<BackendListEntry>) -> Void
 
     /// How long a recently written file has to stay unchanged before it is read, since the writer may not have finished.
     private static let pause = Duration.milliseconds(50)
@@ -56,7 +56,7 @@ final class BackendFiles: Sendable {
             return !state.waiting.isEmpty
         }
         // If no thread can be created, the files wait for the next call.
-        if hasWork { _ = OwnThread.start { self.work(listener) } }
+        if hasWork { _ = BlockingWorkThread.start { self.work(listener) } }
     }
 
     /// Forgets all files but these.
@@ -78,7 +78,7 @@ final class BackendFiles: Sendable {
     }
 
     /// The list in a file; nil when the file must be checked again a moment later.
-    private func answer(of path: String) -> NameAnswer<ListedBackend>? {
+    private func answer(of path: String) -> DiscoveryResult<BackendListEntry>? {
         let stamp = FileStamp(path: path)
         let (known, isSettled) = state.withLock { state -> (BackendFile?, Bool) in
             if let known = state.known[path], known.stamp == stamp { return (known, true) }
@@ -92,7 +92,7 @@ final class BackendFiles: Sendable {
     }
 }
 
-extension OwnThread {
+extension BlockingWorkThread {
     /// Returns the result of work that is done on a separate thread; nil when no thread can be created.
     static func value<Value: Sendable>(of work: @escaping @Sendable () -> Value) async -> Value? {
         await withCheckedContinuation { continuation in

@@ -1,5 +1,5 @@
 /// How long a stale list stays in use.
-struct ListHold: Sendable, Equatable {
+struct StaleListPolicy: Sendable, Equatable {
     /// The limit while lookups return no entries.
     var empty: Duration
     /// The limit while lookups fail.
@@ -9,20 +9,20 @@ struct ListHold: Sendable, Equatable {
 }
 
 /// The reason why a lookup returned no list.
-struct ListTrouble: Sendable, Equatable {
+struct LookupProblem: Sendable, Equatable {
     var reason: String
     /// Whether the lookup succeeded but found no entries.
     var isAnswer: Bool
 }
 
 /// The last good list, which stays in use for a while if later lookups fail or are empty.
-struct HeldList<Value: Sendable & Equatable>: Sendable {
+struct CachedList<Value: Sendable & Equatable>: Sendable {
     /// The list in use; empty before the first one, and after the last one has expired.
     private(set) var values: [Value] = []
     /// When a lookup last returned the list.
     private(set) var confirmed: ContinuousClock.Instant?
     /// The problem with the latest lookup, if any.
-    private(set) var trouble: ListTrouble?
+    private(set) var trouble: LookupProblem?
     /// Whether any lookup has completed, even with a failure.
     private(set) var isKnown = false
     /// Whether this node or a peer ever loaded the list, even if it was empty.
@@ -38,10 +38,10 @@ struct HeldList<Value: Sendable & Equatable>: Sendable {
     ///
     /// - Returns: Whether the list changed, or this is the first result or the first list.
     mutating func receive(
-        _ answer: NameAnswer<Value>,
+        _ answer: DiscoveryResult<Value>,
         or told: AgedList<Value>? = nil,
         at now: ContinuousClock.Instant,
-        hold: ListHold
+        hold: StaleListPolicy
     ) -> Bool {
         let before = (values, isKnown, wasRead)
         isKnown = true
@@ -56,7 +56,7 @@ struct HeldList<Value: Sendable & Equatable>: Sendable {
         case .none(let reason, _):
             takeNothing(reason, at: now, hold: hold)
         case .failed(let reason):
-            trouble = ListTrouble(reason: reason, isAnswer: false)
+            trouble = LookupProblem(reason: reason, isAnswer: false)
             let since = failedSince ?? now
             failedSince = since
             if let told, confirmed.map({ $0 < now - told.age }) ?? true {
@@ -68,8 +68,8 @@ struct HeldList<Value: Sendable & Equatable>: Sendable {
     }
 
     /// Records an empty result, and drops the list once the hold time has passed.
-    private mutating func takeNothing(_ reason: String, at now: ContinuousClock.Instant, hold: ListHold) {
-        trouble = ListTrouble(reason: reason, isAnswer: true)
+    private mutating func takeNothing(_ reason: String, at now: ContinuousClock.Instant, hold: StaleListPolicy) {
+        trouble = LookupProblem(reason: reason, isAnswer: true)
         let since = emptySince ?? now
         (emptySince, failedSince) = (since, nil)
         if now - since >= hold.empty { values = [] }

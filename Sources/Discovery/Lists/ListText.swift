@@ -1,6 +1,6 @@
 import ApusConfiguration
 
-extension NameAnswer<ListedBackend> {
+extension DiscoveryResult<BackendListEntry> {
     /// Parses a backend list, reporting the first error.
     ///
     /// - Parameters:
@@ -10,7 +10,7 @@ extension NameAnswer<ListedBackend> {
     ///   - lifetime: How long the result is valid.
     init(list bytes: [UInt8], named name: String, sizeMax: Int = Configuration.fileSizeLimit, lifetime: Duration) {
         do throws(ConfigurationErrors) {
-            let list = try ListedBackend.list(bytes: bytes, file: name, sizeMax: sizeMax)
+            let list = try BackendListEntry.list(bytes: bytes, file: name, sizeMax: sizeMax)
             self =
                 list.isEmpty
                 ? .none(reason: "the list is empty", lifetime: lifetime) : .found(list, lifetime: lifetime)

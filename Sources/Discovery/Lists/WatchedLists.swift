@@ -1,12 +1,12 @@
 /// The effects of a lookup result.
-struct ListOutcome: Sendable, Equatable {
+struct LookupEffects: Sendable, Equatable {
     /// Pools whose backends may have changed.
     var pools: Set<String> = []
-    var news: ListNews?
+    var news: DiscoveryEvent?
 }
 
 /// A change in a list's state, logged once.
-enum ListNews: Sendable, Equatable {
+enum DiscoveryEvent: Sendable, Equatable {
     /// There is no new list; `kept` values of the last one stay in use.
     case trouble(String, kept: Int)
     case recovered
@@ -16,7 +16,7 @@ enum ListNews: Sendable, Equatable {
 struct WatchedLists<Key: Hashable & Sendable, Value: Sendable & Equatable>: Sendable {
     /// A list and the state of its lookups.
     struct List: Sendable {
-        fileprivate(set) var held = HeldList<Value>()
+        fileprivate(set) var held = CachedList<Value>()
         /// The names of the pools that use the list.
         fileprivate(set) var pools: Set<String> = []
         /// The number of lookups that returned no list.
@@ -33,13 +33,13 @@ struct WatchedLists<Key: Hashable & Sendable, Value: Sendable & Equatable>: Send
     /// The shortest and the longest time between two lookups of a list.
     var interval: ClosedRange<Duration>
     /// How long a stale list stays in use.
-    var hold: ListHold
+    var hold: StaleListPolicy
     private var lists: [Key: List] = [:]
     /// When each list is looked up next, or forgotten if no pool needs it; lists that are being looked up are missing.
     private var agenda: [Key: ContinuousClock.Instant] = [:]
     private var needs: [String: Set<Key>] = [:]
 
-    init(interval: ClosedRange<Duration>, hold: ListHold) {
+    init(interval: ClosedRange<Duration>, hold: StaleListPolicy) {
         self.interval = interval
         self.hold = hold
     }
@@ -98,14 +98,14 @@ struct WatchedLists<Key: Hashable & Sendable, Value: Sendable & Equatable>: Send
     ///
     /// `customInterval`: Overrides ``interval`` for this list.
     mutating func receive(
-        _ answer: NameAnswer<Value>,
+        _ answer: DiscoveryResult<Value>,
         or told: AgedList<Value>? = nil,
         for key: Key,
         at now: ContinuousClock.Instant,
         chance: Double,
         interval own: ClosedRange<Duration>? = nil
-    ) -> ListOutcome {
-        guard var list = lists[key] else { return ListOutcome() }
+    ) -> LookupEffects {
+        guard var list = lists[key] else { return LookupEffects() }
         let before = list.held
         let isOther = list.held.receive(answer, or: told, at: now, hold: hold)
         list.failures += list.held.trouble == nil ? 0 : 1
@@ -113,7 +113,7 @@ struct WatchedLists<Key: Hashable & Sendable, Value: Sendable & Equatable>: Send
         list.due = now + wait(after: answer, failures: list.failuresInRow, chance: chance, within: own ?? interval)
         lists[key] = list
         agenda[key] = list.pools.isEmpty ? now + Self.retention : list.due
-        var outcome = ListOutcome(pools: isOther ? list.pools : [])
+        var outcome = LookupEffects(pools: isOther ? list.pools : [])
         if let trouble = list.held.trouble {
             let kept = list.held.values.count
             // The expiry of the stale list is also reported.
@@ -140,7 +140,7 @@ struct WatchedLists<Key: Hashable & Sendable, Value: Sendable & Equatable>: Send
 
     /// The delay until the next lookup: the TTL, or an exponential backoff after failures.
     private func wait(
-        after answer: NameAnswer<Value>,
+        after answer: DiscoveryResult<Value>,
         failures: Int,
         chance: Double,
         within interval: ClosedRange<Duration>

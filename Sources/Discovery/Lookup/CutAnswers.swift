@@ -4,7 +4,7 @@ import Synchronization
 /// Merges truncated UDP responses, each of which may contain different records.
 ///
 /// Otherwise, if DNS over TCP is blocked, a pool's backends would change with every lookup.
-final class CutAnswers: Sendable {
+final class TruncatedDNSResponses: Sendable {
     /// How long a record is kept after it was last seen.
     private static let memory = Duration.seconds(60)
     /// The maximum number of names whose records are remembered.
@@ -12,10 +12,10 @@ final class CutAnswers: Sendable {
 
     private struct Question: Hashable {
         var name: String
-        var type: RecordType
+        var type: DNSRecordType
     }
 
-    private struct Sum {
+    private struct MergedRecords {
         var addresses: [ScopedAddress: ContinuousClock.Instant] = [:]
         var services: [Service: (record: ServiceRecord, time: ContinuousClock.Instant)] = [:]
     }
@@ -25,22 +25,22 @@ final class CutAnswers: Sendable {
         var port: Int
     }
 
-    private let sums = Mutex<[Question: Sum]>([:])
+    private let sums = Mutex<[Question: MergedRecords]>([:])
 
     /// Adds earlier records to a truncated reply.
     ///
     /// The result is a failure if there are no records at all.
-    func sum(_ reply: Reply, of name: String, _ type: RecordType, now: ContinuousClock.Instant = .now) -> Reply {
+    func sum(_ reply: DNSReply, of name: String, _ type: DNSRecordType, now: ContinuousClock.Instant = .now) -> DNSReply {
         let question = Question(name: name, type: type)
         guard reply == .cut || reply.records?.isCut == true else {
             // A failure says nothing about the records.
             if reply.isAnswer { sums.withLock { $0[question] = nil } }
             return reply
         }
-        var records = reply.records ?? Records()
+        var records = reply.records ?? DNSRecords()
         let since = now - Self.memory
         sums.withLock { sums in
-            var sum = sums[question] ?? Sum()
+            var sum = sums[question] ?? MergedRecords()
             for address in records.addresses { sum.addresses[address] = now }
             for record in records.services {
                 sum.services[Service(target: record.target, port: record.port)] = (record, now)

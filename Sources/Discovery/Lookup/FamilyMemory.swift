@@ -5,7 +5,7 @@ import Synchronization
 ///
 /// A name server may fail for only one of the two families. The addresses of that family then stay as they were; otherwise a pool
 /// would switch to the other family and back.
-final class FamilyMemory: Sendable {
+final class DualStackAddressCache: Sendable {
     /// How long addresses are kept without a new answer.
     private static let keptFor = Duration.seconds(600)
     /// The maximum number of names with addresses of both families that are remembered.
@@ -19,7 +19,7 @@ final class FamilyMemory: Sendable {
     private let entries = Mutex<[String: Entry]>([:])
 
     /// Combines the answers for IPv4 and IPv6, in either order.
-    func join(_ one: Reply, _ other: Reply, for name: String) -> Reply {
+    func join(_ one: DNSReply, _ other: DNSReply, for name: String) -> DNSReply {
         // If one family is empty and the other failed, report the failure: that family may have addresses.
         guard let first = Self.found(one) ?? Self.found(other) else { return one.isAnswer ? other : one }
         guard one.isAnswer, other.isAnswer else {
@@ -38,7 +38,7 @@ final class FamilyMemory: Sendable {
         return .records(joined)
     }
 
-    private static func found(_ reply: Reply) -> Records? {
+    private static func found(_ reply: DNSReply) -> DNSRecords? {
         reply.records.flatMap { $0.addresses.isEmpty ? nil : $0 }
     }
 

@@ -3,7 +3,7 @@ import Base
 import Glibc
 
 /// Connects to a host to find out whether it is reachable over IPv4, or else over IPv6.
-enum FamilyProbe {
+enum AddressFamilyProbe {
     /// The shortest and the longest time between two probes; a failed connection to a backend causes the next one earlier.
     static let interval = Duration.seconds(1)...Duration.seconds(3_600)
     /// The timeout for all addresses of one family.
@@ -12,9 +12,9 @@ enum FamilyProbe {
     private static let limit = 8
 
     /// The family that accepts connections on the host's port, preferring IPv4.
-    static func answer(_ endpoint: Endpoint, _ addresses: [ScopedAddress]) async -> NameAnswer<AddressFamily> {
+    static func answer(_ endpoint: Endpoint, _ addresses: [ScopedAddress]) async -> DiscoveryResult<AddressFamily> {
         guard case .host(_, let port) = endpoint else { return .failed(reason: "not a hostname") }
-        let found = await OwnThread.value { () -> AddressFamily? in
+        let found = await BlockingWorkThread.value { () -> AddressFamily? in
             if accepts(addresses.filter { !$0.isIPv6 }, port: port) { return .ipv4 }
             return accepts(addresses.filter(\.isIPv6), port: port) ? .ipv6 : nil
         }

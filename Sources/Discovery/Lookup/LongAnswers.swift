@@ -1,23 +1,23 @@
 import Synchronization
 
 /// Remembers queries with large responses, so that they use TCP directly the next time.
-final class LongAnswers: Sendable {
+final class LargeDNSResponses: Sendable {
     /// The maximum number of queries that are remembered.
     private static let limit = 4_096
 
     private struct Question: Hashable {
         var name: String
-        var type: RecordType
+        var type: DNSRecordType
     }
 
     private let questions = Mutex<Set<Question>>([])
 
     /// Whether the last answer to a query was long.
-    func contains(_ name: String, _ type: RecordType) -> Bool {
+    func contains(_ name: String, _ type: DNSRecordType) -> Bool {
         questions.withLock { $0.contains(Question(name: name, type: type)) }
     }
 
-    func note(_ name: String, _ type: RecordType, isLong: Bool) {
+    func note(_ name: String, _ type: DNSRecordType, isLong: Bool) {
         let question = Question(name: name, type: type)
         questions.withLock { questions in
             if !isLong {

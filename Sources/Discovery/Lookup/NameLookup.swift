@@ -6,9 +6,9 @@ package protocol NameLookup: Sendable {
     /// Applies new settings, as after a reload.
     func apply(_ settings: Configuration.ResolverSettings)
     /// Resolves a host to distinct IPv4 and IPv6 addresses, in a stable order.
-    func addresses(of name: String) async -> NameAnswer<ScopedAddress>
+    func addresses(of name: String) async -> DiscoveryResult<ScopedAddress>
     /// Finds the SRV records of a name.
-    func services(of name: String) async -> NameAnswer<ServiceRecord>
+    func services(of name: String) async -> DiscoveryResult<ServiceRecord>
     /// The CNAME target of a fully qualified name, or nil if there is none or the lookup fails.
     func alias(of name: String) async -> String?
 }
@@ -22,7 +22,7 @@ extension NameLookup {
 }
 
 /// The result of a lookup.
-package enum NameAnswer<Value: Sendable & Equatable>: Sendable, Equatable {
+package enum DiscoveryResult<Value: Sendable & Equatable>: Sendable, Equatable {
     /// At least one value, and the records' time to live.
     case found([Value], lifetime: Duration)
     /// The name does not exist or has no such records, and the time for which that answer is valid.

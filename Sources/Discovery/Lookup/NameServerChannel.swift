@@ -52,9 +52,9 @@ final class NameServerChannel {
     /// Sends a query.
     ///
     /// Its callback may run before this returns.
-    func ask(_ question: NameQuestion) {
+    func ask(_ question: DNSQuery) {
         pending.value += 1
-        let asked = Unmanaged.passRetained(Asked(question, pending))
+        let asked = Unmanaged.passRetained(QueryContext(question, pending))
         ares_query(
             channel,
             question.name,
@@ -62,10 +62,10 @@ final class NameServerChannel {
             CInt(question.type.rawValue),
             { argument, status, _, message, length in
                 guard let argument else { return }
-                let asked = Unmanaged<Asked>.fromOpaque(argument).takeRetainedValue()
+                let asked = Unmanaged<QueryContext>.fromOpaque(argument).takeRetainedValue()
                 asked.pending.value -= 1
                 let bytes = UnsafeBufferPointer(start: message, count: message == nil ? 0 : Int(length))
-                asked.question.answer(Reply(status: status, message: bytes))
+                asked.question.answer(DNSReply(status: status, message: bytes))
             },
             asked.toOpaque()
         )
@@ -104,11 +104,11 @@ final class NameServerChannel {
     }
 
     /// The context of a query that c-ares passes to its callback.
-    private final class Asked {
-        let question: NameQuestion
+    private final class QueryContext {
+        let question: DNSQuery
         let pending: Counter
 
-        init(_ question: NameQuestion, _ pending: Counter) {
+        init(_ question: DNSQuery, _ pending: Counter) {
             self.question = question
             self.pending = pending
         }

@@ -2,49 +2,49 @@ import CLinux
 import Glibc
 import Synchronization
 
-struct NameQuestion: Sendable {
+struct DNSQuery: Sendable {
     /// The fully qualified name, without a trailing dot.
     var name: String
-    var type: RecordType
+    var type: DNSRecordType
     var settings: NameServerSettings
     /// Whether to use TCP, because a UDP response may be truncated.
     var isForLongAnswer = false
     /// Called once with the reply, on the DNS thread.
-    var answer: @Sendable (Reply) -> Void
+    var answer: @Sendable (DNSReply) -> Void
 }
 
 /// Runs concurrent DNS queries on a dedicated thread.
-final class NameServers: Sendable {
+final class DNSClient: Sendable {
     /// The maximum number of queries in flight; others wait.
     ///
     /// dnsmasq rejects more than 150.
     private static let limit = 100
 
-    private struct Arrivals {
-        var questions: [NameQuestion] = []
+    private struct Inbox {
+        var questions: [DNSQuery] = []
         var isOver = false
     }
 
     /// An eventfd that wakes the thread; closed by the thread.
     private let bell: CInt
-    private let arrivals = Mutex(Arrivals())
+    private let arrivals = Mutex(Inbox())
 
     /// Starts the thread, which lives until ``stop()``.
     init() {
         let bell = clinux_eventfd(0, O_CLOEXEC | O_NONBLOCK)
         precondition(bell >= 0, "cannot create the DNS client's eventfd: \(String(cString: strerror(errno)))")
         self.bell = bell
-        precondition(OwnThread.start { self.run() }, "cannot start the DNS client's thread")
+        precondition(BlockingWorkThread.start { self.run() }, "cannot start the DNS client's thread")
     }
 
     func ask(
         _ name: String,
-        _ type: RecordType,
+        _ type: DNSRecordType,
         of settings: NameServerSettings,
         isForLongAnswer: Bool = false
-    ) async -> Reply {
+    ) async -> DNSReply {
         await withCheckedContinuation { continuation in
-            let question = NameQuestion(name: name, type: type, settings: settings, isForLongAnswer: isForLongAnswer) {
+            let question = DNSQuery(name: name, type: type, settings: settings, isForLongAnswer: isForLongAnswer) {
                 continuation.resume(returning: $0)
             }
             tell { $0.questions.append(question) }
@@ -58,7 +58,7 @@ final class NameServers: Sendable {
         tell { $0.isOver = true }
     }
 
-    private func tell(_ change: (inout Arrivals) -> Void) {
+    private func tell(_ change: (inout Inbox) -> Void) {
         arrivals.withLock { arrivals in
             change(&arrivals)
             // Written while the lock is held, because the thread closes the descriptor after it has seen the end.
@@ -71,7 +71,7 @@ final class NameServers: Sendable {
 
     private func run() {
         var channels: [NameServerChannel] = []
-        var waiting: [NameQuestion] = []
+        var waiting: [DNSQuery] = []
         while true {
             let (new, isOver) = arrivals.withLock { arrivals in
                 defer { arrivals.questions = [] }
@@ -91,7 +91,7 @@ final class NameServers: Sendable {
     }
 
     /// Sends a query through the channel with its settings; outdated channels are closed once idle.
-    private static func send(_ question: NameQuestion, by channels: inout [NameServerChannel]) {
+    private static func send(_ question: DNSQuery, by channels: inout [NameServerChannel]) {
         let isForLongAnswers = question.isForLongAnswer
         if let channel = channels.first(where: {
             $0.isForLongAnswers == isForLongAnswers && $0.settings == question.settings

@@ -5,11 +5,11 @@ import Synchronization
 /// A thread for work that may block, which must not be done on the threads of Swift's tasks.
 ///
 /// When its work is done it can be reused for a while: hundreds of files may be checked twice a second.
-final class OwnThread: Sendable {
+final class BlockingWorkThread: Sendable {
     /// How long an idle thread waits for more work before it ends.
     private static let patience = DispatchTimeInterval.seconds(2)
     /// The idle threads, the most recent at the end.
-    private static let idle = Mutex<[OwnThread]>([])
+    private static let idle = Mutex<[BlockingWorkThread]>([])
 
     private let bell = DispatchSemaphore(value: 0)
     private let given = Mutex<(@Sendable () -> Void)?>(nil)
@@ -21,7 +21,7 @@ final class OwnThread: Sendable {
     /// - Returns: False if no thread is available, in which case the work does not run.
     static func start(_ work: @escaping @Sendable () -> Void) -> Bool {
         let known = idle.withLock { $0.popLast() }
-        let thread = known ?? OwnThread()
+        let thread = known ?? BlockingWorkThread()
         thread.given.withLock { $0 = work }
         thread.bell.signal()
         return known != nil || DetachedThread.start { thread.run() } == 0

@@ -4,7 +4,7 @@ import CAres
 import Glibc
 
 /// The relevant records of a DNS response.
-struct Records: Sendable, Equatable {
+struct DNSRecords: Sendable, Equatable {
     var addresses: [ScopedAddress] = []
     /// The SRV records of the name, in the answer's order.
     var services: [ServiceRecord] = []
@@ -30,10 +30,10 @@ struct Records: Sendable, Equatable {
         let isRead = Self.read(&parser, ns_s_an, count: parser._counts.1) { record in
             lifetimes.append(record.ttl)
             if let address = Self.address(record) { addresses.append(address) }
-            if record.type == RecordType.alias.rawValue, alias == nil {
+            if record.type == DNSRecordType.alias.rawValue, alias == nil {
                 alias = Self.target(record, at: 0, in: message)
             }
-            guard record.type == RecordType.service.rawValue else { return }
+            guard record.type == DNSRecordType.service.rawValue else { return }
             if let target = Self.target(record, at: 6, in: message) {
                 if let service = Self.service(record, target: target) { services.append(service) }
             } else {
@@ -94,7 +94,7 @@ struct Records: Sendable, Equatable {
 
     private static func address(_ record: ns_rr) -> ScopedAddress? {
         switch (record.type, record.rdlength) {
-        case (RecordType.ipv4.rawValue, 4), (RecordType.ipv6.rawValue, 16): ScopedAddress(bytes: Array(data(record)))
+        case (DNSRecordType.ipv4.rawValue, 4), (DNSRecordType.ipv6.rawValue, 16): ScopedAddress(bytes: Array(data(record)))
         default: nil
         }
     }
@@ -105,7 +105,7 @@ struct Records: Sendable, Equatable {
         guard data.count > start, let first = message.baseAddress, let name = data.baseAddress else { return nil }
         var text = [CChar](repeating: 0, count: Int(NS_MAXDNAME))
         guard ns_name_uncompress(first, first + message.count, name + start, &text, text.count) > 0 else { return nil }
-        return CText.string(text).lowercased()
+        return CStringDecoder.string(text).lowercased()
     }
 
     /// Parses an SRV record: priority, weight and port precede the target (RFC 2782).
@@ -114,7 +114,7 @@ struct Records: Sendable, Equatable {
         let numbers = [0, 2, 4].map { Int(data[$0]) << 8 | Int(data[$0 + 1]) }
         // The target "." means that the service does not exist. Other targets must be valid domain names, since the text may come
         // from anybody and is written to logs and terminals.
-        guard numbers[2] != 0, Names.isDomain(target) else { return nil }
+        guard numbers[2] != 0, NameSyntax.isDomain(target) else { return nil }
         return ServiceRecord(target: target, port: numbers[2], priority: numbers[0], weight: numbers[1])
     }
 
@@ -125,7 +125,7 @@ struct Records: Sendable, Equatable {
     }
 }
 
-enum RecordType: UInt16, Sendable {
+enum DNSRecordType: UInt16, Sendable {
     case ipv4 = 1
     case alias = 5
     case ipv6 = 28

@@ -1,9 +1,9 @@
 import CAres
 
 /// The result of one DNS query.
-enum Reply: Sendable, Equatable {
+enum DNSReply: Sendable, Equatable {
     /// There are records, though perhaps none of the wanted type.
-    case records(Records)
+    case records(DNSRecords)
     /// NXDOMAIN or NODATA, with the negative TTL.
     case none(lifetime: Duration)
     /// No server answered in time.
@@ -16,12 +16,12 @@ enum Reply: Sendable, Equatable {
     /// The reply for the status and message that c-ares reports.
     init(status: CInt, message: UnsafeBufferPointer<UInt8>) {
         // In a truncated response, NODATA only means that no record fit.
-        let isCut = Records.isCut(message)
+        let isCut = DNSRecords.isCut(message)
         switch status {
         case ARES_SUCCESS where isCut, ARES_ENODATA where isCut:
-            self = Records(message).map(Self.records) ?? .cut
-        case ARES_SUCCESS: self = Records(message).map(Self.records) ?? .refusal
-        case ARES_ENODATA, ARES_ENOTFOUND: self = .none(lifetime: Records(message)?.lifetime ?? .zero)
+            self = DNSRecords(message).map(Self.records) ?? .cut
+        case ARES_SUCCESS: self = DNSRecords(message).map(Self.records) ?? .refusal
+        case ARES_ENODATA, ARES_ENOTFOUND: self = .none(lifetime: DNSRecords(message)?.lifetime ?? .zero)
         // The name became too long when a search domain was appended.
         case ARES_EBADNAME: self = .none(lifetime: .zero)
         case ARES_ETIMEOUT: self = .silence
@@ -29,7 +29,7 @@ enum Reply: Sendable, Equatable {
         }
     }
 
-    var records: Records? {
+    var records: DNSRecords? {
         if case .records(let records) = self { records } else { nil }
     }
 

@@ -17,14 +17,14 @@ package final class Resolver: NameLookup {
     /// Consul omits further records over UDP without setting the TC bit.
     private static let longAnswer = 3
 
-    private let servers = NameServers()
+    private let servers = DNSClient()
     private let system: SystemLookup
     private let hosts: WatchedFile<HostsFile>
     private let file: WatchedFile<NameServerSettings>
     private let settings: Mutex<Configuration.ResolverSettings>
-    private let families = FamilyMemory()
-    private let longAnswers = LongAnswers()
-    private let cutAnswers = CutAnswers()
+    private let families = DualStackAddressCache()
+    private let longAnswers = LargeDNSResponses()
+    private let cutAnswers = TruncatedDNSResponses()
 
     /// Creates a resolver with these settings, and those of the system's files for all that they leave out.
     package convenience init(_ settings: Configuration.ResolverSettings) {
@@ -56,7 +56,7 @@ package final class Resolver: NameLookup {
     }
 
     /// Finds the addresses of a host by any of the sources that the system uses.
-    package func addresses(of name: String) async -> NameAnswer<ScopedAddress> {
+    package func addresses(of name: String) async -> DiscoveryResult<ScopedAddress> {
         if let address = ScopedAddress(name) { return .found([address], lifetime: Self.unsaidLifetime) }
         // Use a zero TTL, because the file may change at any time and is cheap to reread.
         if let known = hosts.value.addresses(of: name) { return .found(known.sorted(), lifetime: .zero) }
@@ -67,7 +67,7 @@ package final class Resolver: NameLookup {
     }
 
     /// Finds the SRV records of a name, which only DNS has.
-    package func services(of name: String) async -> NameAnswer<ServiceRecord> {
+    package func services(of name: String) async -> DiscoveryResult<ServiceRecord> {
         await search(name, for: "SRV record with a host and a port") { name, settings in
             await self.ask(name, .service, of: settings)
         } taking: {
@@ -84,7 +84,7 @@ package final class Resolver: NameLookup {
         }
         guard case .found(let names, _) = answer else { return nil }
         // The name is untrusted and is written to logs.
-        return names.first.flatMap { Names.isDomain($0) ? $0 : nil }
+        return names.first.flatMap { NameSyntax.isDomain($0) ? $0 : nil }
     }
 }
 
@@ -94,7 +94,7 @@ extension Resolver {
     private static var hostName: String {
         var name = [CChar](repeating: 0, count: 256)
         guard gethostname(&name, name.count - 1) == 0 else { return "" }
-        return CText.string(name)
+        return CStringDecoder.string(name)
     }
 
     private var current: NameServerSettings {
@@ -109,9 +109,9 @@ extension Resolver {
     private func search<Value: Sendable & Equatable>(
         _ name: String,
         for what: String,
-        asking ask: (String, NameServerSettings) async -> Reply,
-        taking values: (Records) -> [Value]
-    ) async -> NameAnswer<Value> {
+        asking ask: (String, NameServerSettings) async -> DNSReply,
+        taking values: (DNSRecords) -> [Value]
+    ) async -> DiscoveryResult<Value> {
         let settings = current
         let servers = settings.servers.joined(separator: ", ")
         var lifetimes: [Duration] = []
@@ -134,13 +134,13 @@ extension Resolver {
     }
 
     /// Asks for IPv4 and IPv6 addresses at the same time.
-    private func askForAddresses(_ name: String, of settings: NameServerSettings) async -> Reply {
+    private func askForAddresses(_ name: String, of settings: NameServerSettings) async -> DNSReply {
         async let ipv4 = ask(name, .ipv4, of: settings)
         async let ipv6 = ask(name, .ipv6, of: settings)
         return families.join(await ipv4, await ipv6, for: name)
     }
 
-    private func ask(_ name: String, _ type: RecordType, of settings: NameServerSettings) async -> Reply {
+    private func ask(_ name: String, _ type: DNSRecordType, of settings: NameServerSettings) async -> DNSReply {
         guard !settings.usesTCP else { return await servers.ask(name, type, of: settings) }
         let wasLong = longAnswers.contains(name, type)
         if wasLong {
@@ -158,7 +158,7 @@ extension Resolver {
         return cutAnswers.sum(reply, of: name, type)
     }
 
-    private static func isLong(_ reply: Reply) -> Bool {
+    private static func isLong(_ reply: DNSReply) -> Bool {
         reply == .cut || reply.records.map { $0.isCut || $0.count >= longAnswer } ?? false
     }
 }

@@ -52,7 +52,7 @@ final class SystemLookup: Sendable {
             return (state.lastWaiter, needsThread)
         }
         // If no thread can be created, existing ones take the name later, or the caller's timeout ends.
-        if needsThread, !OwnThread.start({ self.work() }) { state.withLock { $0.threads -= 1 } }
+        if needsThread, !BlockingWorkThread.start({ self.work() }) { state.withLock { $0.threads -= 1 } }
         return waiter
     }
 
@@ -106,7 +106,7 @@ final class SystemLookup: Sendable {
             let size = socklen_t(text.count)
             // Converted to text first, which includes the interface of a link-local address.
             if getnameinfo(info.ai_addr, info.ai_addrlen, &text, size, nil, 0, NI_NUMERICHOST) == 0,
-                let address = ScopedAddress(CText.string(text)), !found.contains(address)
+                let address = ScopedAddress(CStringDecoder.string(text)), !found.contains(address)
             {
                 found.append(address)
             }

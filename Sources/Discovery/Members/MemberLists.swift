@@ -14,20 +14,20 @@ package struct AgedList<Value: Sendable & Equatable>: Sendable, Equatable {
 }
 
 /// Functions that query other cluster members, which may still reach DNS servers and list URLs.
-package struct MemberLists: Sendable {
+package struct PeerListQueries: Sendable {
     /// The addresses of a host, or nil if no queried peer knows them.
     package var addresses: @Sendable (_ host: String) async -> AgedList<ScopedAddress>?
     /// The SRV records of a name, or nil if no queried peer knows them.
     package var services: @Sendable (_ name: String) async -> AgedList<ServiceRecord>?
 
     /// The backend list from a URL, or nil if no queried peer knows it.
-    package var backends: @Sendable (_ place: RemotePlace) async -> AgedList<ListedBackend>?
+    package var backends: @Sendable (_ place: RemoteListKey) async -> AgedList<BackendListEntry>?
 
     /// Creates the queries from closures.
     package init(
         addresses: @escaping @Sendable (_ host: String) async -> AgedList<ScopedAddress>?,
         services: @escaping @Sendable (_ name: String) async -> AgedList<ServiceRecord>?,
-        backends: @escaping @Sendable (_ place: RemotePlace) async -> AgedList<ListedBackend>?
+        backends: @escaping @Sendable (_ place: RemoteListKey) async -> AgedList<BackendListEntry>?
     ) {
         self.addresses = addresses
         self.services = services
@@ -35,7 +35,7 @@ package struct MemberLists: Sendable {
     }
 }
 
-extension HeldList {
+extension CachedList {
     /// The list with its present age; nil when there is none.
     func aged(at now: ContinuousClock.Instant) -> AgedList<Value>? {
         guard let confirmed, !values.isEmpty else { return nil }

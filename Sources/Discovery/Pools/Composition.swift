@@ -5,7 +5,7 @@ import Base
 ///
 /// A host with at most one address per family becomes one backend with the entry's name. Otherwise each address of one
 /// family becomes a backend named after the address, which keeps the hostname for TLS and health checks.
-struct Composition: Sendable {
+struct PoolComposition: Sendable {
     /// In the order of the configuration, then of its lists, then of operators' additions.
     private(set) var backends: [Pool.Backend] = []
     /// Hosts whose addresses are needed.
@@ -38,7 +38,7 @@ struct Composition: Sendable {
     init(
         _ pool: Pool,
         additions: [BackendAddition],
-        lists: KnownLists,
+        lists: DiscoveredLists,
         refusesUnixSockets: Bool,
         before: [Endpoint: HostExpansion] = [:],
         count: Int = 0
@@ -66,7 +66,7 @@ struct Composition: Sendable {
         }
     }
 
-    private static func entries(of source: Pool.BackendSource, for pool: String, _ lists: KnownLists) -> [PoolEntry] {
+    private static func entries(of source: Pool.BackendSource, for pool: String, _ lists: DiscoveredLists) -> [PoolEntry] {
         switch source.kind {
         case .services(let name):
             let records = lists.services[name.lowercased()]?.held.values ?? []
@@ -76,7 +76,7 @@ struct Composition: Sendable {
         case .supplied(let name):
             return (lists.supplied[name] ?? []).map { PoolEntry($0.backend(source.template)) }
         case .url(let list):
-            let values = lists.remote[RemotePlace(pool: pool, name: list.name)]?.held.values ?? []
+            let values = lists.remote[RemoteListKey(pool: pool, name: list.name)]?.held.values ?? []
             return values.map { value in
                 var entry = PoolEntry(value.backend(source.template))
                 entry.isRemote = true
@@ -85,7 +85,7 @@ struct Composition: Sendable {
         }
     }
 
-    private mutating func add(_ entry: PoolEntry, _ lists: KnownLists) {
+    private mutating func add(_ entry: PoolEntry, _ lists: DiscoveredLists) {
         guard !removed.contains(entry.address) else { return }
         switch entry.backend.address {
         case .unix where refusesUnixSockets:
@@ -102,7 +102,7 @@ struct Composition: Sendable {
         }
     }
 
-    private mutating func addHost(_ host: String, port: Int, of entry: PoolEntry, _ lists: KnownLists) {
+    private mutating func addHost(_ host: String, port: Int, of entry: PoolEntry, _ lists: DiscoveredLists) {
         var found = entry.known
         if found.isEmpty {
             hosts.insert(host)

@@ -2,15 +2,15 @@ import ApusConfiguration
 import Base
 
 /// All lists that pools' backends are made from.
-struct KnownLists: Sendable {
+struct DiscoveredLists: Sendable {
     /// Addresses by host name, in lower case.
     var hosts: WatchedLists<String, ScopedAddress>
     /// SRV records by their name.
     var services: WatchedLists<String, ServiceRecord>
-    var files: WatchedLists<String, ListedBackend>
-    var remote: WatchedLists<RemotePlace, ListedBackend>
+    var files: WatchedLists<String, BackendListEntry>
+    var remote: WatchedLists<RemoteListKey, BackendListEntry>
     /// Externally supplied backend lists by name.
-    var supplied: [String: [ListedBackend]] = [:]
+    var supplied: [String: [BackendListEntry]] = [:]
     /// The reachable family of dual-stack hosts that have several addresses in one family.
     var families: WatchedLists<Endpoint, AddressFamily>
 
@@ -22,12 +22,12 @@ struct KnownLists: Sendable {
         files = .init(interval: BackendFile.interval, hold: .init(empty: hold.empty, failed: nil))
         // The same applies to URL lists, each of which has its own interval.
         remote = .init(interval: .zero ... .zero, hold: .init(empty: hold.empty, failed: nil))
-        families = .init(interval: FamilyProbe.interval, hold: .init(empty: .zero, failed: nil))
+        families = .init(interval: AddressFamilyProbe.interval, hold: .init(empty: .zero, failed: nil))
     }
 
     /// Applies new settings; known lists are kept.
     mutating func apply(_ settings: Configuration.ResolverSettings) {
-        let new = KnownLists(settings)
+        let new = DiscoveredLists(settings)
         (hosts.interval, hosts.hold) = (new.hosts.interval, new.hosts.hold)
         (services.interval, services.hold) = (new.services.interval, new.services.hold)
         files.hold = new.files.hold

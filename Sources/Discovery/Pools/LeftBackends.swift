@@ -39,7 +39,7 @@ extension Discovery.StateMachine {
     }
 }
 
-extension KnownLists {
+extension DiscoveredLists {
     func areNeeded(by pool: String) -> Bool {
         !(hosts.keys(of: pool).isEmpty && services.keys(of: pool).isEmpty && files.keys(of: pool).isEmpty
             && remote.keys(of: pool).isEmpty)

@@ -1,7 +1,7 @@
 package import ApusConfiguration
 
 /// The result of an HTTP request for a backend list.
-package enum ListAnswer: Sendable {
+package enum ListFetchResult: Sendable {
     /// An HTTP response with any status.
     ///
     /// Header names are lowercase.
@@ -11,9 +11,9 @@ package enum ListAnswer: Sendable {
 
 /// Sends a GET request for a backend list with these headers.
 package typealias ListFetch =
-    @Sendable (_ list: Pool.RemoteList, _ fields: [(name: String, value: String)]) async -> ListAnswer
+    @Sendable (_ list: Pool.RemoteList, _ fields: [(name: String, value: String)]) async -> ListFetchResult
 
-extension ListAnswer {
+extension ListFetchResult {
     /// The header for revalidating this response, or nil if it has no reliable validator.
     ///
     /// A list modified in the second of the fetch may change again within that second. Its `Last-Modified` would stay

@@ -2,7 +2,7 @@ import ApusConfiguration
 import Synchronization
 
 /// Identifies a pool's URL backend list.
-package struct RemotePlace: Sendable, Hashable {
+package struct RemoteListKey: Sendable, Hashable {
     /// The pool's name.
     ///
     /// Pools may send different headers to the same URL and get different lists.
@@ -12,7 +12,7 @@ package struct RemotePlace: Sendable, Hashable {
 }
 
 /// Fetches backend lists from URLs, using conditional requests.
-final class RemoteLists: Sendable {
+final class RemoteListFetcher: Sendable {
     /// The default request headers.
     ///
     /// The configuration may override `Accept`.
@@ -23,15 +23,15 @@ final class RemoteLists: Sendable {
         (name: "Accept-Encoding", value: "identity"),
     ]
 
-    private struct Known {
+    private struct CacheEntry {
         var list: Pool.RemoteList
         /// The conditional request header, or nil to fetch unconditionally.
         var version: (name: String, value: String)?
-        var answer: NameAnswer<ListedBackend>?
+        var answer: DiscoveryResult<BackendListEntry>?
     }
 
     private let fetch: ListFetch
-    private let known = Mutex<[RemotePlace: Known]>([:])
+    private let known = Mutex<[RemoteListKey: CacheEntry]>([:])
 
     init(fetching fetch: @escaping ListFetch) {
         self.fetch = fetch
@@ -40,29 +40,29 @@ final class RemoteLists: Sendable {
     /// Keeps only the lists in the configuration.
     ///
     /// - Returns: The lists whose fetch settings changed.
-    func apply(_ configuration: Configuration) -> [RemotePlace] {
-        var lists: [RemotePlace: Pool.RemoteList] = [:]
+    func apply(_ configuration: Configuration) -> [RemoteListKey] {
+        var lists: [RemoteListKey: Pool.RemoteList] = [:]
         for pool in configuration.filePools {
             for case .url(let list) in pool.sources.map(\.kind) {
-                lists[RemotePlace(pool: pool.name, name: list.name)] = list
+                lists[RemoteListKey(pool: pool.name, name: list.name)] = list
             }
         }
         return known.withLock { known in
             let changed = lists.filter { place, list in known[place].map { $0.list != list } ?? false }
             known = known.filter { lists[$0.key] == $0.value.list }
-            for (place, list) in lists where known[place] == nil { known[place] = Known(list: list) }
+            for (place, list) in lists where known[place] == nil { known[place] = CacheEntry(list: list) }
             return Array(changed.keys)
         }
     }
 
     /// All lists that pools need.
-    var places: [RemotePlace] { known.withLock { Array($0.keys) } }
+    var places: [RemoteListKey] { known.withLock { Array($0.keys) } }
 
     /// Fetches a list.
     ///
     /// - Returns: The list or the error, and the maximum delay until the next request.
-    func look(at place: RemotePlace) async -> (answer: NameAnswer<ListedBackend>, interval: Duration) {
-        var last = (answer: NameAnswer<ListedBackend>.failed(reason: "no pool needs it"), interval: Duration.seconds(1))
+    func look(at place: RemoteListKey) async -> (answer: DiscoveryResult<BackendListEntry>, interval: Duration) {
+        var last = (answer: DiscoveryResult<BackendListEntry>.failed(reason: "no pool needs it"), interval: Duration.seconds(1))
         while let before = known.withLock({ $0[place] }) {
             let (answer, version) = await answer(to: before)
             last = (answer, before.list.interval)
@@ -70,7 +70,7 @@ final class RemoteLists: Sendable {
                 guard known[place]?.list == before.list else { return false }
                 // After a failure the last version is still known.
                 if case .failed = answer { return true }
-                known[place] = Known(list: before.list, version: version, answer: answer)
+                known[place] = CacheEntry(list: before.list, version: version, answer: answer)
                 return true
             }
             // Otherwise a reload has changed how it is fetched, or it is not needed any more.
@@ -79,12 +79,12 @@ final class RemoteLists: Sendable {
         return last
     }
 
-    private func answer(to known: Known) async -> (NameAnswer<ListedBackend>, version: (name: String, value: String)?) {
+    private func answer(to known: CacheEntry) async -> (DiscoveryResult<BackendListEntry>, version: (name: String, value: String)?) {
         let list = known.list
         let names = Set(list.headers.map { $0.name.lowercased() })
         let own = Self.fields.filter { !names.contains($0.name.lowercased()) } + [known.version].compactMap(\.self)
         let response = await fetch(list, own + list.headers.map { ($0.name, $0.value) })
-        func failed(_ reason: String) -> (NameAnswer<ListedBackend>, version: (name: String, value: String)?) {
+        func failed(_ reason: String) -> (DiscoveryResult<BackendListEntry>, version: (name: String, value: String)?) {
             (.failed(reason: reason), nil)
         }
         switch response {
@@ -99,8 +99,8 @@ final class RemoteLists: Sendable {
             if response["content-type"]?.lowercased().hasPrefix("text/html") == true {
                 return failed("is an HTML page; use the URL of a backend list")
             }
-            let answer = await OwnThread.value {
-                NameAnswer(list: body, named: list.name, sizeMax: list.sizeMax, lifetime: list.interval)
+            let answer = await BlockingWorkThread.value {
+                DiscoveryResult(list: body, named: list.name, sizeMax: list.sizeMax, lifetime: list.interval)
             }
             return answer.map { ($0, response.version) } ?? failed("cannot be read: the system has no more threads")
         case .answer(301...308, _, _):

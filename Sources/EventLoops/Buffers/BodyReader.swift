@@ -83,7 +83,7 @@ package struct BodyReader {
     package mutating func read(
         _ bytes: inout ByteBuffer,
         as encoding: Encoding,
-        hopNames: FieldNames = FieldNames(),
+        hopNames: HeaderNameSet = HeaderNameSet(),
         emit: (ByteBuffer) -> Void
     ) -> Result {
         switch self.framing {
@@ -144,7 +144,7 @@ package struct BodyReader {
         _ bytes: inout ByteBuffer,
         _ decoder: inout ChunkedDecoder,
         plain: Bool,
-        hopNames: FieldNames,
+        hopNames: HeaderNameSet,
         emit: (ByteBuffer) -> Void
     ) -> Result {
         let start = bytes.readerIndex

@@ -1,5 +1,5 @@
 /// A string's bytes at a fixed address, so that requests can use them without copying.
-package final class FixedText: @unchecked Sendable {
+package final class PinnedString: @unchecked Sendable {
     /// The text's bytes; valid as long as the object exists.
     package let bytes: UnsafeRawBufferPointer
 

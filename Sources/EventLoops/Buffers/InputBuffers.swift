@@ -34,7 +34,7 @@ final class InputBuffers {
     }
 
     /// The result of a read.
-    enum Received {
+    enum ReadResult {
         case bytes(ByteBuffer)
         /// The peer has finished sending.
         case end
@@ -43,7 +43,7 @@ final class InputBuffers {
     }
 
     /// Reads from a socket once.
-    func receive(from socket: CInt) -> Received {
+    func receive(from socket: CInt) -> ReadResult {
         if self.isLargeLent { self.renewLarge() }
         let count = recv(socket, self.largeMemory, Self.size, CInt(MSG_DONTWAIT))
         guard count > 0 else { return count == 0 ? .end : .failure(errno) }

@@ -48,7 +48,7 @@ package struct OutputQueue {
     }
 
     /// The result of a system call.
-    enum Sent {
+    enum SendResult {
         /// The kernel accepted all bytes.
         case all
         /// The kernel's buffer has no room for the rest.
@@ -58,7 +58,7 @@ package struct OutputQueue {
     }
 
     /// Sends the first buffers with one system call.
-    mutating func send(to socket: CInt, flags: CInt) -> Sent {
+    mutating func send(to socket: CInt, flags: CInt) -> SendResult {
         let flags = flags | CInt(MSG_DONTWAIT) | CInt(MSG_NOSIGNAL)
         guard let first = self.first else { return .all }
         var offered = first.readableBytes

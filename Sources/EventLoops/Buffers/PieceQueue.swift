@@ -4,7 +4,7 @@ import NIOCore
 ///
 /// The TLS library keeps a buffer as large as the largest flush that a connection ever had, for as long as the connection exists:
 /// a burst of 256 KiB to each of ten thousand clients would occupy gigabytes.
-package struct PieceQueue {
+package struct TLSWriteQueue {
     /// The maximum bytes per flush, which fit in 32 KiB with the overhead of two TLS records.
     package static let sizeMax = 32_000
 

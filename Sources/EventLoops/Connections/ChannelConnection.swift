@@ -27,13 +27,13 @@ final class ChannelConnection: Connection, ChannelInboundHandler, RemovableChann
     }
 
     /// The connection's TLS; nil without TLS.
-    let tls: SecuredConnection?
+    let tls: TLSConnectionState?
     private let loop: SocketLoop
     private var context: ChannelHandlerContext?
     /// Unflushed bytes of a TLS connection, queued because NIOSSL keeps a buffer as large as the largest flush.
-    private var pieces: PieceQueue?
+    private var pieces: TLSWriteQueue?
     /// Nil until the TLS handshake has completed.
-    private var tlsBuffers: TLSBuffers?
+    private var tlsBuffers: TLSBufferReclaimer?
     private var hasUnflushed = false
     fileprivate(set) var failure: (any Error)?
     private var isOver = false
@@ -43,10 +43,10 @@ final class ChannelConnection: Connection, ChannelInboundHandler, RemovableChann
     /// Events deferred during reentrant calls.
     private var untold: [Event] = []
 
-    init(tls: SecuredConnection?, on loop: SocketLoop) {
+    init(tls: TLSConnectionState?, on loop: SocketLoop) {
         self.tls = tls
         self.loop = loop
-        if tls != nil { self.pieces = PieceQueue() }
+        if tls != nil { self.pieces = TLSWriteQueue() }
     }
 
     // MARK: Delegate events
@@ -97,7 +97,7 @@ final class ChannelConnection: Connection, ChannelInboundHandler, RemovableChann
     // MARK: Connection operations
 
     override func send(_ bytes: ByteBuffer) {
-        guard self.pieces != nil, !self.hasUnflushed, 1...PieceQueue.sizeMax ~= bytes.readableBytes else {
+        guard self.pieces != nil, !self.hasUnflushed, 1...TLSWriteQueue.sizeMax ~= bytes.readableBytes else {
             super.send(bytes)
             return
         }
@@ -177,8 +177,8 @@ final class ChannelConnection: Connection, ChannelInboundHandler, RemovableChann
         self.close(isOrderly: false)
     }
 
-    override var remotePlace: ProxyHeader.Place? { ProxyHeader.Place(self.context?.channel.remoteAddress) }
-    override var localPlace: ProxyHeader.Place? { ProxyHeader.Place(self.context?.channel.localAddress) }
+    override var remotePlace: ProxyProtocolHeader.AddressAndPort? { ProxyProtocolHeader.AddressAndPort(self.context?.channel.remoteAddress) }
+    override var localPlace: ProxyProtocolHeader.AddressAndPort? { ProxyProtocolHeader.AddressAndPort(self.context?.channel.localAddress) }
 
     // MARK: Channel events
 
@@ -230,7 +230,7 @@ final class ChannelConnection: Connection, ChannelInboundHandler, RemovableChann
         // Nothing replies to a TLS 1.3 client's Finished. With Nagle's algorithm, its request would wait 40 ms for the
         // ACK.
         StreamSocket.delayAcknowledgements(of: channel.connection.socket, false)
-        self.tlsBuffers = self.tlsBuffers ?? TLSBuffers(of: channel.connection)
+        self.tlsBuffers = self.tlsBuffers ?? TLSBufferReclaimer(of: channel.connection)
         channel.tlsBuffers = self.tlsBuffers
     }
 
@@ -258,7 +258,7 @@ extension Connection {
     /// `tls` is nil for plaintext.
     package static func behind(
         _ pipeline: ChannelPipeline.SynchronousOperations,
-        tls: SecuredConnection?,
+        tls: TLSConnectionState?,
         on loop: SocketLoop
     ) throws -> Connection {
         let connection = ChannelConnection(tls: tls, on: loop)
@@ -273,7 +273,7 @@ extension Connection {
     /// `header` is an optional PROXY header to send before the handshake.
     package static func connect(
         to address: SocketAddress,
-        by tls: SecuredConnection,
+        by tls: TLSConnectionState,
         after header: ByteBuffer? = nil,
         on loop: SocketLoop
     ) -> Connection {

@@ -12,7 +12,7 @@ open class Connection: SocketSource {
     /// The receiver of events, or nil after the connection has ended.
     ///
     /// Connection and delegate retain each other until then.
-    package final var user: (any ConnectionUser)?
+    package final var user: (any ConnectionDelegate)?
     /// Whether to keep writing.
     ///
     /// Turns false above ``highWatermark`` queued bytes, and true again at half of that.
@@ -37,7 +37,7 @@ open class Connection: SocketSource {
     open func flush() { preconditionFailure("abstract") }
 
     /// The result of sending a byte range of a file.
-    package enum FileSending {
+    package enum SendFileResult {
         /// This many bytes were sent or queued.
         case sent(Int)
         /// The connection is not writable.
@@ -52,7 +52,7 @@ open class Connection: SocketSource {
     private static let copiedMax = 65_536
 
     /// Sends a prefix of a file's byte range, after all earlier writes.
-    package func send(_ file: OpenFile, _ part: Range<Int>) -> FileSending {
+    package func send(_ file: OpenFile, _ part: Range<Int>) -> SendFileResult {
         let count = min(part.count, Self.copiedMax)
         var bytes = ByteBufferAllocator().buffer(capacity: count)
         guard file.read(part.prefix(count), into: &bytes) else { return .failed }
@@ -121,16 +121,16 @@ open class Connection: SocketSource {
     // MARK: Addresses
 
     /// The peer's address; nil for a Unix socket, or if the connection closed before the address was read.
-    package var remotePlace: ProxyHeader.Place? { nil }
+    package var remotePlace: ProxyProtocolHeader.AddressAndPort? { nil }
 
     /// The local address of the connection; nil for a Unix socket.
-    package var localPlace: ProxyHeader.Place? { nil }
+    package var localPlace: ProxyProtocolHeader.AddressAndPort? { nil }
 }
 
 /// Receives the events of a ``Connection``.
 ///
 /// Methods are called on the event loop, and never from within a call to the connection.
-package protocol ConnectionUser: AnyObject {
+package protocol ConnectionDelegate: AnyObject {
     /// The outgoing connection is established.
     func connected()
 
@@ -177,7 +177,7 @@ package protocol ConnectionUser: AnyObject {
     func connectionEnded(_ error: (any Error)?)
 }
 
-extension ConnectionUser {
+extension ConnectionDelegate {
     package func connected() {}
     package func secured(_ agreed: String?) {}
     package func told(_ event: Any) {}

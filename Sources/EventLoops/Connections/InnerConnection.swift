@@ -3,7 +3,7 @@ package import NIOCore
 /// An in-memory connection that carries an internal subrequest.
 ///
 /// The subrequest is balanced, queued and retried like a client's request.
-package final class InnerConnection: Connection {
+package final class SubrequestConnection: Connection {
     /// The maximum response size in bytes, which is enough for a login page.
     private static let sizeMax = 1 << 20
 

@@ -6,7 +6,7 @@ import NIOCore
 /// the kernel's code in the CPU cache.
 ///
 /// Confined to its event loop.
-final class Outbox {
+final class WriteBatcher {
     /// The maximum size of a batched write.
     ///
     /// Copying more costs more than batching saves.
@@ -17,12 +17,12 @@ final class Outbox {
     static let delayMax: UInt64 = 100_000
 
     /// The position of a write in the batch buffer; empty for none.
-    typealias Place = Range<UInt16>
+    typealias BatchRange = Range<UInt16>
 
-    private let memory = UnsafeMutableRawBufferPointer.allocate(byteCount: Outbox.capacity, alignment: 16)
+    private let memory = UnsafeMutableRawBufferPointer.allocate(byteCount: WriteBatcher.capacity, alignment: 16)
     private var usedBytes: Int = 0
     /// The connections with a batched write, in write order.
-    private var senders = TurnList<SocketConnection>()
+    private var senders = DoubleBufferedList<SocketConnection>()
     /// When the event that made the batch's first write finished, if it has.
     private var heldSince: UInt64?
     /// Whether writes are being batched.
@@ -43,7 +43,7 @@ final class Outbox {
     ///
     /// `fill` copies the `count` bytes.
     @inline(__always)
-    func hold(_ count: Int, of sender: SocketConnection, fill: (UnsafeMutableRawBufferPointer) -> Void) -> Place? {
+    func hold(_ count: Int, of sender: SocketConnection, fill: (UnsafeMutableRawBufferPointer) -> Void) -> BatchRange? {
         guard self.isOpen, count <= Self.writeMax else { return nil }
         if self.usedBytes + count > Self.capacity { self.sendAll() }
         let start = self.usedBytes
@@ -54,7 +54,7 @@ final class Outbox {
     }
 
     /// Returns the bytes of a batched write.
-    func bytes(at place: Place) -> UnsafeRawBufferPointer {
+    func bytes(at place: BatchRange) -> UnsafeRawBufferPointer {
         UnsafeRawBufferPointer(rebasing: self.memory[Int(place.lowerBound)..<Int(place.upperBound)])
     }
 

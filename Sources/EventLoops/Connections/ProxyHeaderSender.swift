@@ -10,7 +10,7 @@ package final class ProxyHeaderSender: ChannelInboundHandler, RemovableChannelHa
 
     private enum Header {
         case ofClient(ByteBuffer)
-        case own(ProxyHeader.Version)
+        case own(ProxyProtocolHeader.Version)
     }
 
     private let header: Header
@@ -21,7 +21,7 @@ package final class ProxyHeaderSender: ChannelInboundHandler, RemovableChannelHa
     }
 
     /// Sends the header for a connection that Apus originates, such as a health check.
-    package init(own version: ProxyHeader.Version) {
+    package init(own version: ProxyProtocolHeader.Version) {
         self.header = .own(version)
     }
 
@@ -38,22 +38,22 @@ package final class ProxyHeaderSender: ChannelInboundHandler, RemovableChannelHa
     }
 
     /// Returns the PROXY header for a channel that Apus originates.
-    package static func own(_ version: ProxyHeader.Version, on channel: any Channel) -> ByteBuffer {
-        self.own(version, from: ProxyHeader.Place(channel.localAddress), to: ProxyHeader.Place(channel.remoteAddress))
+    package static func own(_ version: ProxyProtocolHeader.Version, on channel: any Channel) -> ByteBuffer {
+        self.own(version, from: ProxyProtocolHeader.AddressAndPort(channel.localAddress), to: ProxyProtocolHeader.AddressAndPort(channel.remoteAddress))
     }
 
     /// Returns the PROXY header for a connection that Apus originates.
-    package static func own(_ version: ProxyHeader.Version, on connection: Connection) -> ByteBuffer {
+    package static func own(_ version: ProxyProtocolHeader.Version, on connection: Connection) -> ByteBuffer {
         self.own(version, from: connection.localPlace, to: connection.remotePlace)
     }
 
     private static func own(
-        _ version: ProxyHeader.Version,
-        from source: ProxyHeader.Place?,
-        to target: ProxyHeader.Place?
+        _ version: ProxyProtocolHeader.Version,
+        from source: ProxyProtocolHeader.AddressAndPort?,
+        to target: ProxyProtocolHeader.AddressAndPort?
     ) -> ByteBuffer {
-        var route: ProxyHeader.AddressPair?
-        if let source, let target { route = ProxyHeader.AddressPair(source: source, destination: target) }
-        return ByteBuffer(bytes: ProxyHeader.local(version, own: route))
+        var route: ProxyProtocolHeader.AddressPair?
+        if let source, let target { route = ProxyProtocolHeader.AddressPair(source: source, destination: target) }
+        return ByteBuffer(bytes: ProxyProtocolHeader.local(version, own: route))
     }
 }

@@ -4,7 +4,7 @@ package import NIOSSL
 /// The TLS state of one connection, for the handler that follows TLS in the pipeline.
 ///
 /// The base class for clients' connections, used directly for backends' connections; confined to the connection's event loop.
-open class SecuredConnection {
+open class TLSConnectionState {
     /// The NIOSSL handler, which is next to the socket.
     package final private(set) var handler: NIOSSLHandler
     /// The handler's context in the pipeline; set while the following handler is part of the channel.

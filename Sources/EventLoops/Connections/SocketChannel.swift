@@ -19,7 +19,7 @@ final class SocketChannel: @unchecked Sendable {
     private(set) var isActive = false
 
     /// Nil until a TLS handshake has completed.
-    var tlsBuffers: TLSBuffers?
+    var tlsBuffers: TLSBufferReclaimer?
 
     // Channel options.
     var readsByItself = true
@@ -191,7 +191,7 @@ final class SocketChannel: @unchecked Sendable {
     var closeFuture: EventLoopFuture<Void> { self.closePromise.futureResult }
 }
 
-extension SocketChannel: ConnectionUser {
+extension SocketChannel: ConnectionDelegate {
     func connected() {
         guard let promise = self.connectPromise.take() else { return }
         self.connectTimeout?.cancel()

@@ -12,12 +12,12 @@ extension SocketConnection {
         /// The write in the loop's batch.
         ///
         /// The queue is empty while there is one.
-        var held: Outbox.Place = 0..<0
+        var held: WriteBatcher.BatchRange = 0..<0
         /// Whether the socket is registered for EPOLLOUT.
         var isRoomWatched = false
         /// Whether the kernel's buffer was full at the last attempt to send.
         var isFull = false
-        var ending = Ending.none
+        var ending = PendingClose.none
         /// Whether nothing can be sent any more.
         var isOver = false
         /// Whether the TCP handshake's final ACK is still waiting for data, as after ``StreamSocket/connect(to:)``.
@@ -27,7 +27,7 @@ extension SocketConnection {
     }
 
     /// The kind of close to perform once all bytes are sent.
-    enum Ending {
+    enum PendingClose {
         case none
         /// Half-close, leaving the input open.
         case output
@@ -105,7 +105,7 @@ extension SocketConnection {
     }
 
     /// Sends a part of a file as far as the kernel accepts it, without copying it.
-    func sendNow(_ file: OpenFile, _ part: Range<Int>) -> FileSending {
+    func sendNow(_ file: OpenFile, _ part: Range<Int>) -> SendFileResult {
         assert(self.loop.isOnThread)
         self.flush()
         self.sendHeld()
@@ -125,7 +125,7 @@ extension SocketConnection {
     }
 
     /// Marks the connection unwritable until the kernel reports free buffer space.
-    private func takeNoMore() -> FileSending {
+    private func takeNoMore() -> SendFileResult {
         self.waitForRoom()
         self.isWritable = false
         return .full

@@ -16,7 +16,7 @@ package final class SocketConnection: Connection, @unchecked Sendable {
     /// Called after the socket was closed.
     private var whenClosed: (() -> Void)?
     /// The client's address; nil for a Unix socket and for a connection to a backend.
-    private let client: ProxyHeader.Place?
+    private let client: ProxyProtocolHeader.AddressAndPort?
     /// The destination port.
     ///
     /// 0 for accepted connections and Unix sockets.
@@ -25,22 +25,22 @@ package final class SocketConnection: Connection, @unchecked Sendable {
     private(set) var isConnecting = false
     /// Whether the kernel has reported an error, which a read returns only after the bytes that have arrived.
     private var hasError = false
-    var untold = Untold()
+    var untold = PendingEvents()
     var input = InputState()
     var output = OutputState()
 
     /// Events that occurred during a call by the delegate and are delivered later.
-    struct Untold: OptionSet {
+    struct PendingEvents: OptionSet {
         let rawValue: UInt8
-        static let outputEnd = Untold(rawValue: 1)
-        static let outputBreak = Untold(rawValue: 2)
-        static let room = Untold(rawValue: 4)
+        static let outputEnd = PendingEvents(rawValue: 1)
+        static let outputBreak = PendingEvents(rawValue: 2)
+        static let room = PendingEvents(rawValue: 4)
     }
 
     /// Creates an accepted connection of a client, which owns the socket from then on.
     ///
     /// `client`: The client's address; nil for a Unix socket. `whenClosed`: Called after the socket was closed.
-    package init(_ socket: CInt, of client: ProxyHeader.Place?, on loop: SocketLoop, whenClosed: (() -> Void)? = nil) {
+    package init(_ socket: CInt, of client: ProxyProtocolHeader.AddressAndPort?, on loop: SocketLoop, whenClosed: (() -> Void)? = nil) {
         self.socket = socket
         self.client = client
         self.target = 0
@@ -156,7 +156,7 @@ package final class SocketConnection: Connection, @unchecked Sendable {
     package override func loopEnded() { self.close() }
 
     /// Notifies the delegate after its current call has returned.
-    func tellLater(_ what: Untold) {
+    func tellLater(_ what: PendingEvents) {
         guard self.socket >= 0 else { return }
         self.untold.insert(what)
         self.loop.continueSoon(self)
@@ -182,7 +182,7 @@ package final class SocketConnection: Connection, @unchecked Sendable {
 
     package override func send(_ bytes: ByteBuffer) { self.sendNow(bytes) }
 
-    package override func send(_ file: OpenFile, _ part: Range<Int>) -> FileSending { self.sendNow(file, part) }
+    package override func send(_ file: OpenFile, _ part: Range<Int>) -> SendFileResult { self.sendNow(file, part) }
 
     package override func enqueue(_ bytes: ByteBuffer) {
         assert(self.loop.isOnThread)
@@ -260,11 +260,11 @@ package final class SocketConnection: Connection, @unchecked Sendable {
 
     // MARK: Addresses
 
-    package override var remotePlace: ProxyHeader.Place? {
-        self.client ?? ProxyHeader.Place(ListeningSocket.peerAddress(of: self.socket))
+    package override var remotePlace: ProxyProtocolHeader.AddressAndPort? {
+        self.client ?? ProxyProtocolHeader.AddressAndPort(ListeningSocket.peerAddress(of: self.socket))
     }
 
-    package override var localPlace: ProxyHeader.Place? {
-        ProxyHeader.Place(ListeningSocket.boundAddress(of: self.socket))
+    package override var localPlace: ProxyProtocolHeader.AddressAndPort? {
+        ProxyProtocolHeader.AddressAndPort(ListeningSocket.boundAddress(of: self.socket))
     }
 }

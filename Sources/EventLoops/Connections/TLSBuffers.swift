@@ -8,13 +8,13 @@ import NIOCore
 /// and uses `madvise` to drop the pages that are no longer read.
 ///
 /// The reference is dropped before NIOSSL is called, to avoid a harmless copy-on-write. Confined to its event loop.
-final class TLSBuffers {
+final class TLSBufferReclaimer {
     /// Nanoseconds between idle checks.
     private static let interval: UInt64 = 1_000_000_000
     private static let pageSize: Int = Int(getpagesize())
 
     /// One of the two buffers.
-    private struct Side {
+    private struct TrackedBuffer {
         var copy: ByteBuffer?
         /// Whether the buffer may have resident pages.
         ///
@@ -23,7 +23,7 @@ final class TLSBuffers {
 
         /// Keeps a reference to the buffer if it may have pages to release, and returns whether it did.
         mutating func note(_ buffer: ByteBuffer) -> Bool {
-            guard buffer.writerIndex > (self.hasPages ? 0 : TLSBuffers.pageSize) else { return false }
+            guard buffer.writerIndex > (self.hasPages ? 0 : TLSBufferReclaimer.pageSize) else { return false }
             self.copy = buffer
             self.hasPages = true
             return true
@@ -34,7 +34,7 @@ final class TLSBuffers {
         /// They read as zeros afterwards.
         mutating func giveBack(keeping kept: Int) {
             self.copy.take()?.withVeryUnsafeBytes { bytes in
-                let (address, size) = (Int(bitPattern: bytes.baseAddress), TLSBuffers.pageSize)
+                let (address, size) = (Int(bitPattern: bytes.baseAddress), TLSBufferReclaimer.pageSize)
                 let (start, end) = ((address + kept + size - 1) / size * size, (address + bytes.count) / size * size)
                 if start < end { madvise(UnsafeMutableRawPointer(bitPattern: start), end - start, MADV_DONTNEED) }
                 self.hasPages = kept > size
@@ -43,8 +43,8 @@ final class TLSBuffers {
     }
 
     private let socket: SocketConnection
-    private var output = Side()
-    private var input = Side()
+    private var output = TrackedBuffer()
+    private var input = TrackedBuffer()
     /// Whether a buffer was tracked since the last check.
     private var wasUsed = false
     /// The timer of the next idle check, if any.

@@ -4,14 +4,14 @@ import NIOCore
 ///
 /// A binary heap, ordered by time. A cancelled task leaves its entry in the heap until its time comes, or until such entries are
 /// more than half of all.
-struct AlarmQueue {
+struct ScheduledTaskQueue {
     /// The heap entry of a task.
-    private struct Place {
+    private struct Entry {
         var deadline: NIODeadline
         var number: UInt64
 
         /// Orders entries by deadline, then by insertion.
-        func isBefore(_ other: Place) -> Bool {
+        func isBefore(_ other: Entry) -> Bool {
             self.deadline == other.deadline ? self.number < other.number : self.deadline < other.deadline
         }
     }
@@ -19,7 +19,7 @@ struct AlarmQueue {
     /// Up to this many entries of cancelled tasks are not worth removing.
     private static let staleMax = 64
 
-    private var heap: [Place] = []
+    private var heap: [Entry] = []
     private var tasks: [UInt64: () -> Void] = [:]
 
     var isEmpty: Bool { self.tasks.isEmpty }
@@ -32,7 +32,7 @@ struct AlarmQueue {
     /// `id` must be higher than all earlier ones.
     mutating func add(_ number: UInt64, at deadline: NIODeadline, _ task: @escaping () -> Void) {
         self.tasks[number] = task
-        self.heap.append(Place(deadline: deadline, number: number))
+        self.heap.append(Entry(deadline: deadline, number: number))
         self.rise(from: self.heap.count - 1)
     }
 

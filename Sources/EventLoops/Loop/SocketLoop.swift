@@ -41,19 +41,19 @@ package final class SocketLoop: @unchecked Sendable {
     // The following properties are used by the loop's thread only.
 
     private let events = UnsafeMutablePointer<clinux_event>.allocate(capacity: SocketLoop.eventsMax)
-    private var table = SourceTable()
-    private var alarms = AlarmQueue()
+    private var table = SocketSourceTable()
+    private var alarms = ScheduledTaskQueue()
     /// Tasks that were added on the loop's own thread.
-    private var ownTasks = TurnList<() -> Void>()
-    private var ended = TurnList<SocketSource>()
+    private var ownTasks = DoubleBufferedList<() -> Void>()
+    private var ended = DoubleBufferedList<SocketSource>()
     /// Sources that yielded with work left for the next iteration.
-    private var unfinished = TurnList<SocketSource>()
+    private var unfinished = DoubleBufferedList<SocketSource>()
     /// Sources to resume after this iteration's events are handled.
-    private var recalled = TurnList<SocketSource>()
+    private var recalled = DoubleBufferedList<SocketSource>()
     private var isServingEvents = false
     /// The receive buffers of all connections.
     let input = InputBuffers()
-    let outbox = Outbox()
+    let outbox = WriteBatcher()
     private var isEnding = false
     /// All input that arrived by this time has been read, so earlier timeouts cannot be caused by loop lag.
     private var servedTime = NIODeadline.uptimeNanoseconds(0)
@@ -252,8 +252,8 @@ package final class SocketLoop: @unchecked Sendable {
         while !self.isEnding { self.serveTurn(waits: true) }
         for source in self.table.sources { source.loopEnded() }
         self.performTasks(isLast: true)
-        self.table = SourceTable()
-        self.unfinished = TurnList()
+        self.table = SocketSourceTable()
+        self.unfinished = DoubleBufferedList()
         self.thread.store(Self.nobody, ordering: .relaxed)
         self.closeOwn()
     }

@@ -2,19 +2,19 @@
 ///
 /// A pointer to the source would not be safe: the kernel still reports events of a closed socket while a child process that is
 /// just being started holds a copy of its descriptor. An outdated identifier refers to no source.
-struct SourceTable {
-    private struct Place {
+struct SocketSourceTable {
+    private struct Slot {
         var source: SocketSource?
         /// How often the descriptor was given to another source.
         var generation: UInt32 = 0
     }
 
-    private var places: [Place] = []
+    private var places: [Slot] = []
 
     /// Stores the source of a socket; returns the identifier, which is valid until the socket is removed.
     mutating func add(_ source: SocketSource, for socket: CInt) -> UInt64 {
         let index = Int(socket)
-        while self.places.count <= index { self.places.append(Place()) }
+        while self.places.count <= index { self.places.append(Slot()) }
         if self.places[index].source !== source {
             self.places[index].source = source
             self.places[index].generation &+= 1

@@ -1,7 +1,7 @@
 /// A double-buffered list of pending work, which is drained all at once while more is appended.
 ///
 /// Storage is recycled, so a busy loop does not allocate.
-struct TurnList<Element> {
+struct DoubleBufferedList<Element> {
     /// The largest capacity that is kept for reuse.
     private static var keptMax: Int { 1_024 }
 

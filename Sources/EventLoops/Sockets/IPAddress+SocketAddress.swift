@@ -30,7 +30,7 @@ extension RequestClient {
     }
 }
 
-extension ProxyHeader.Place {
+extension ProxyProtocolHeader.AddressAndPort {
     /// The IP address and port of a socket address; nil for a Unix socket's.
     package init?(_ address: SocketAddress?) {
         guard let found = IPAddress(address) else { return nil }

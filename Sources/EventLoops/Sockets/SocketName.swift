@@ -3,7 +3,7 @@ import Glibc
 package import HTTPWire
 
 /// The address of an IP socket in the kernel's format (`sockaddr_in`, `sockaddr_in6`), for comparing it and passing it back.
-package struct SocketName: Hashable, BitwiseCopyable {
+package struct RawSocketAddress: Hashable, BitwiseCopyable {
     /// The size of the longer format in bytes, rounded up.
     package static let size = 32
 
@@ -36,7 +36,7 @@ package struct SocketName: Hashable, BitwiseCopyable {
     }
 
     /// Compares two addresses, including scope and port.
-    package static func == (one: SocketName, other: SocketName) -> Bool {
+    package static func == (one: RawSocketAddress, other: RawSocketAddress) -> Bool {
         one.head == other.head && one.high == other.high && one.low == other.low && one.scope == other.scope
     }
 
@@ -53,7 +53,7 @@ package struct SocketName: Hashable, BitwiseCopyable {
 
     /// Writes the address as a `sockaddr` and returns its length.
     package func write(to place: UnsafeMutableRawPointer) -> UInt32 {
-        place.storeBytes(of: self, as: SocketName.self)
+        place.storeBytes(of: self, as: RawSocketAddress.self)
         return UInt32(self.length)
     }
 
@@ -68,12 +68,12 @@ package struct SocketName: Hashable, BitwiseCopyable {
     package var address: IPAddress? { self.withAddress { IPAddress(bytes: $0) } }
 
     /// The IP address and port; nil for a Unix socket's.
-    package var place: ProxyHeader.Place? {
+    package var place: ProxyProtocolHeader.AddressAndPort? {
         let family = withUnsafeBytes(of: self) { $0.load(as: sa_family_t.self) }
         guard family == sa_family_t(AF_INET) || family == sa_family_t(AF_INET6), let address = self.address else {
             return nil
         }
-        return ProxyHeader.Place(address, port: self.port)
+        return ProxyProtocolHeader.AddressAndPort(address, port: self.port)
     }
 
     /// The port of an IP address.

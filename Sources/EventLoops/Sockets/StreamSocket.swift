@@ -27,10 +27,10 @@ package enum StreamSocket {
     /// Whether a TCP connection to this port is connected to itself: if no process listens on a port in the kernel's ephemeral
     /// range, the kernel may choose that very port as the local one.
     static func isItsOwnEnd(_ socket: CInt, at port: UInt16) -> Bool {
-        guard port >= 1_024, let own = SocketName(told: { getsockname(socket, $0, $1) }), own.port == port else {
+        guard port >= 1_024, let own = RawSocketAddress(told: { getsockname(socket, $0, $1) }), own.port == port else {
             return false
         }
-        return own == SocketName(told: { getpeername(socket, $0, $1) })
+        return own == RawSocketAddress(told: { getpeername(socket, $0, $1) })
     }
 
     /// Accepts a connection from a listening socket; the new socket is non-blocking.
@@ -38,11 +38,11 @@ package enum StreamSocket {
     /// Returns nil when there is none. Failures are those of accept(2), including those of clients that have disconnected.
     package static func accept(from socket: CInt) throws(IOError) -> AcceptedSocket? {
         let flags = CInt(SOCK_CLOEXEC.rawValue) | CInt(SOCK_NONBLOCK.rawValue)
-        var client: ProxyHeader.Place?
-        let connection = withUnsafeTemporaryAllocation(byteCount: SocketName.size, alignment: 8) { name in
+        var client: ProxyProtocolHeader.AddressAndPort?
+        let connection = withUnsafeTemporaryAllocation(byteCount: RawSocketAddress.size, alignment: 8) { name in
             var length = UInt32(name.count)
             let connection = clinux_accept(socket, name.baseAddress, &length, flags)
-            if connection >= 0, let start = name.baseAddress { client = SocketName(start, count: Int(length)).place }
+            if connection >= 0, let start = name.baseAddress { client = RawSocketAddress(start, count: Int(length)).place }
             return connection
         }
         guard connection < 0 else { return AcceptedSocket(socket: connection, client: client) }
@@ -115,17 +115,17 @@ package struct AcceptedSocket: Sendable {
     /// The descriptor, which the receiver of this value owns.
     package let socket: CInt
     /// The client's address; nil for a Unix socket.
-    package let client: ProxyHeader.Place?
+    package let client: ProxyProtocolHeader.AddressAndPort?
 
     /// A connection from a known client address.
-    init(socket: CInt, client: ProxyHeader.Place?) {
+    init(socket: CInt, client: ProxyProtocolHeader.AddressAndPort?) {
         self.socket = socket
         self.client = client
     }
 
     /// A connection that was accepted without asking for the client's address.
     package init(_ socket: CInt) {
-        self.init(socket: socket, client: ProxyHeader.Place(ListeningSocket.peerAddress(of: socket)))
+        self.init(socket: socket, client: ProxyProtocolHeader.AddressAndPort(ListeningSocket.peerAddress(of: socket)))
     }
 
     /// Whether the TCP connection was already reset, which leaves it without a peer address.

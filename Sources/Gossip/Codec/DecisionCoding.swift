@@ -1,4 +1,4 @@
-extension Decision.Kind {
+extension BackendOverride.Kind {
     /// The message kind that carries overrides of this kind.
     fileprivate var message: MessageKind { self == .override ? .override : .addition }
 
@@ -12,7 +12,7 @@ extension PayloadWriter {
     /// If `wall`, the local wall clock, is given, the remaining TTL is sent too, because receivers' clocks may differ.
     /// Members running the first release ignore the TTL and use the absolute expiry.
     @discardableResult
-    mutating func decision(_ decision: Decision, wall: UInt64? = nil) -> Bool {
+    mutating func decision(_ decision: BackendOverride, wall: UInt64? = nil) -> Bool {
         let mark = begin(decision.kind.message)
         let code = decision.code
         byte(code.choice << 2 | (code.number == nil ? 0 : 1) | (decision.expiry == nil ? 0 : 2))
@@ -37,12 +37,12 @@ extension PayloadReader {
     ///   - kind: The override kind, derived from the message kind.
     ///   - wall: The local wall clock, to which the sender's TTL is added. Nil uses the sender's absolute expiry.
     /// - Returns: The override, or nil if the message is invalid.
-    mutating func decision(_ kind: Decision.Kind, wall: UInt64? = nil) -> Decision? {
+    mutating func decision(_ kind: BackendOverride.Kind, wall: UInt64? = nil) -> BackendOverride? {
         guard let flags = byte(), let pool = string(), let backend = string(),
             let milliseconds = varint(max: PayloadFormat.millisecondsMax), let counter = varint32(),
             let origin = string(), !origin.isEmpty
         else { return nil }
-        var code = Decision.Code(choice: flags >> 2, number: nil)
+        var code = BackendOverride.WireValue(choice: flags >> 2, number: nil)
         if flags & 1 != 0 {
             guard let number = varint32() else { return nil }
             code.number = number
@@ -54,6 +54,6 @@ extension PayloadReader {
             if let wall, let rest = varint() { expiry = wall.saturatingAdd(rest) }
         }
         let time = HybridTime(milliseconds: milliseconds, counter: counter)
-        return Decision(kind, code, pool: pool, backend: backend, time: time, origin: origin, expiry: expiry)
+        return BackendOverride(kind, code, pool: pool, backend: backend, time: time, origin: origin, expiry: expiry)
     }
 }

@@ -4,7 +4,7 @@
 /// latest epoch of each name and drop packets with an earlier one. A node that restarts with its clock behind that
 /// epoch would be silently ignored. This payload marks the later process as left, so the node can reclaim its name with
 /// a higher epoch.
-package enum FormerLifePayload {
+package enum StaleEpochPayload {
     /// Builds the payload.
     ///
     /// - Parameters:
@@ -14,7 +14,7 @@ package enum FormerLifePayload {
     /// - Returns: The payload, or nil if it does not fit.
     package static func bytes(newest: MemberIdentity, at address: PeerAddress, size: Int) -> [UInt8]? {
         var writer = PayloadWriter(limit: max(1, size))
-        let facts = NodeFacts(host: "", zone: "", version: "")
+        let facts = MemberMetadata(host: "", zone: "", version: "")
         let record = MemberRecord(identity: newest, incarnation: 0, state: .left, address: address, facts: facts)
         return writer.member(record) ? writer.bytes : nil
     }
@@ -24,7 +24,7 @@ package enum FormerLifePayload {
 ///
 /// The runner substitutes it for an authentic packet with a stale epoch, whose sender may need to learn that a later
 /// process has its name.
-package enum SilentPayload {
+package enum PaddingPayload {
     /// Returns a payload padded to `size`, the original packet's size, so that the response may be equally long.
     ///
     /// It has at least the version byte.

@@ -1,7 +1,7 @@
 /// An application-level request between members over TCP, whose body is opaque to gossip.
 ///
 /// It is not sent to members whose protocol number is below ``GossipProtocol/inquiries``.
-package enum Inquiry {
+package enum PeerQuery {
     /// Encodes an opaque request, or returns an empty payload if it exceeds the size limit.
     package static func payload(asking question: [UInt8], settings: GossipSettings) -> [UInt8] {
         payload(.inquiry, question, settings) ?? []

@@ -1,5 +1,5 @@
 /// One packet's worth of a member's load and health reports.
-struct LoadPart: Sendable, Equatable {
+struct LoadMessage: Sendable, Equatable {
     /// The sender's protocol number, from 1 to 128; see ``GossipProtocol``.
     var protocolNumber = GossipProtocol.own
     /// The tick number, shared by all load messages of one tick.
@@ -9,13 +9,13 @@ struct LoadPart: Sendable, Equatable {
     /// The load numbers that changed or are due to be repeated.
     var report = LoadReport()
     /// The health reports that changed or are due to be repeated.
-    var opinions: [Opinion] = []
+    var opinions: [HealthReport] = []
 }
 
 extension PayloadWriter {
     /// Appends the local node's load message and returns whether it fit.
     @discardableResult
-    mutating func load(_ part: LoadPart) -> Bool {
+    mutating func load(_ part: LoadMessage) -> Bool {
         let mark = begin(.load)
         byte((part.wantsRelay ? 1 : 0) | (part.protocolNumber - GossipProtocol.first) << 1)
         varint(part.sequence)
@@ -73,7 +73,7 @@ extension PayloadWriter {
     }
 
     /// Appends a member's health reports to a state transfer and returns whether they fit.
-    mutating func opinions(_ opinions: [Opinion], of owner: MemberIdentity) -> Bool {
+    mutating func opinions(_ opinions: [HealthReport], of owner: MemberIdentity) -> Bool {
         let mark = begin(.opinions)
         string(owner.name)
         varint(owner.epoch)
@@ -84,7 +84,7 @@ extension PayloadWriter {
     /// Appends a list of health reports.
     ///
     /// `isLast` is true if no other field follows.
-    private mutating func opinions(_ opinions: [Opinion], isLast: Bool) {
+    private mutating func opinions(_ opinions: [HealthReport], isLast: Bool) {
         varint(UInt64(opinions.count))
         for opinion in opinions {
             fixed64(opinion.key.rawValue)
@@ -97,7 +97,7 @@ extension PayloadWriter {
     /// Appends the backend uptime of each health report, unless none has one and no field follows.
     ///
     /// Older releases stop reading before this field and those after it.
-    private mutating func upTimes(_ opinions: [Opinion], isLast: Bool) {
+    private mutating func upTimes(_ opinions: [HealthReport], isLast: Bool) {
         guard !isLast || opinions.contains(where: { $0.upForMilliseconds != nil }) else { return }
         for opinion in opinions { varint(opinion.codedUpTime) }
     }
@@ -105,12 +105,12 @@ extension PayloadWriter {
 
 extension PayloadReader {
     /// Reads a load message's body.
-    mutating func load() -> LoadPart? {
+    mutating func load() -> LoadMessage? {
         guard let flags = byte(), let sequence = varint(), let inFlight = varint32(),
             let connections = varint32(), let accepted = varint32(), let rateCount = count(ofAtLeast: 9)
         else { return nil }
         let protocolNumber = GossipProtocol.first + flags >> 1
-        var part = LoadPart(protocolNumber: protocolNumber, sequence: sequence, wantsRelay: flags & 1 != 0)
+        var part = LoadMessage(protocolNumber: protocolNumber, sequence: sequence, wantsRelay: flags & 1 != 0)
         part.report.inFlight = inFlight
         part.report.connections = connections
         part.report.accepted = accepted
@@ -146,7 +146,7 @@ extension PayloadReader {
         counts.reserveCapacity(total)
         for _ in 0..<total {
             guard let key = fixed64(), let coded = varint() else { return nil }
-            counts.append(.init(key: CountedKey(rawValue: key), coded: coded))
+            counts.append(.init(key: ClientCountKey(rawValue: key), coded: coded))
         }
         return counts
     }
@@ -160,15 +160,15 @@ extension PayloadReader {
     }
 
     /// Reads a list of health reports.
-    mutating func opinions() -> [Opinion]? {
+    mutating func opinions() -> [HealthReport]? {
         guard let total = count(ofAtLeast: 10) else { return nil }
-        var opinions: [Opinion] = []
+        var opinions: [HealthReport] = []
         opinions.reserveCapacity(total)
         for _ in 0..<total {
             guard let key = fixed64(), let verdict = varint(max: UInt64(UInt16.max) << 1 | 1), let age = varint32()
             else { return nil }
             opinions.append(
-                Opinion(
+                HealthReport(
                     key: BackendKey(rawValue: key),
                     isUp: verdict & 1 != 0,
                     streak: UInt16(truncatingIfNeeded: verdict >> 1),
@@ -180,7 +180,7 @@ extension PayloadReader {
     }
 
     /// Reads the backend uptimes, if present, and returns whether they are valid.
-    private mutating func upTimes(_ opinions: inout [Opinion]) -> Bool {
+    private mutating func upTimes(_ opinions: inout [HealthReport]) -> Bool {
         guard remaining > 0 else { return true }
         for index in opinions.indices {
             guard let coded = varint(max: UInt64(UInt32.max) + 1) else { return false }
@@ -196,12 +196,12 @@ extension LoadReport.ClientCount {
     /// The lowest bit requests the other members' counts.
     var coded: UInt64 { UInt64(self.count) << 1 | (self.asks ? 1 : 0) }
 
-    init(key: CountedKey, coded: UInt64) {
+    init(key: ClientCountKey, coded: UInt64) {
         self.init(key: key, count: UInt32(clamping: coded >> 1), asks: coded & 1 != 0)
     }
 }
 
-extension Opinion {
+extension HealthReport {
     /// The wire encoding of the backend's uptime: 0 for unknown, otherwise milliseconds plus one.
     var codedUpTime: UInt64 { self.upForMilliseconds.map { UInt64($0) + 1 } ?? 0 }
 }

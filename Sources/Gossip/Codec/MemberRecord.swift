@@ -12,7 +12,7 @@ struct MemberRecord: Sendable, Equatable {
     ///
     /// Nil if an older release forwarded the record without them.
     var others: [PeerAddress]? = []
-    var facts: NodeFacts
+    var facts: MemberMetadata
     /// The hash of the name of the member that accused it, for a suspect or dead member; else 0.
     var accuser: UInt64 = 0
     /// Seconds since the member was found to be dead or to have left.
@@ -81,7 +81,7 @@ extension PayloadReader {
             let host = string(), let instance = varint(max: UInt64(UInt16.max)), let zone = string(),
             let version = string(max: PayloadFormat.versionMax), let flags = byte()
         else { return nil }
-        let facts = NodeFacts(
+        let facts = MemberMetadata(
             host: host,
             instance: UInt16(instance),
             zone: zone,

@@ -1,7 +1,7 @@
 extension PayloadWriter {
     /// Appends a DNS lookup request.
     @discardableResult
-    mutating func nameRequest(_ question: NameList.Question) -> Bool {
+    mutating func nameRequest(_ question: PeerLookupResult.Question) -> Bool {
         let mark = begin(.nameRequest)
         self.question(question)
         return end(mark)
@@ -9,7 +9,7 @@ extension PayloadWriter {
 
     /// Appends a DNS question and its answer.
     @discardableResult
-    mutating func nameAnswer(_ list: NameList, to question: NameList.Question) -> Bool {
+    mutating func nameAnswer(_ list: PeerLookupResult, to question: PeerLookupResult.Question) -> Bool {
         let mark = begin(.nameAnswer)
         self.question(question)
         varint(list.age.wholeMilliseconds)
@@ -24,7 +24,7 @@ extension PayloadWriter {
         return end(mark)
     }
 
-    private mutating func question(_ question: NameList.Question) {
+    private mutating func question(_ question: PeerLookupResult.Question) {
         byte(question.kind.rawValue)
         string(question.name)
     }
@@ -40,23 +40,23 @@ extension PayloadWriter {
 
 extension PayloadReader {
     /// Reads a DNS lookup request.
-    mutating func nameQuestion() -> NameList.Question? {
-        guard let kind = byte().flatMap(NameList.Question.Kind.init(rawValue:)), let name = string() else { return nil }
-        return NameList.Question(kind, of: name)
+    mutating func nameQuestion() -> PeerLookupResult.Question? {
+        guard let kind = byte().flatMap(PeerLookupResult.Question.Kind.init(rawValue:)), let name = string() else { return nil }
+        return PeerLookupResult.Question(kind, of: name)
     }
 
     /// Reads the DNS answer that follows the question.
-    mutating func nameList() -> NameList? {
+    mutating func nameList() -> PeerLookupResult? {
         guard let age = varint(max: PayloadFormat.millisecondsMax), let addresses = addressList(),
             let count = count(ofAtLeast: 5)
         else { return nil }
-        var list = NameList(age: .milliseconds(Int64(age)), addresses: addresses)
+        var list = PeerLookupResult(age: .milliseconds(Int64(age)), addresses: addresses)
         for _ in 0..<count {
             guard let target = string(), let port = number(), let priority = number(), let weight = number(),
                 let addresses = addressList()
             else { return nil }
             list.services.append(
-                NameList.Service(target: target, port: port, priority: priority, weight: weight, addresses: addresses)
+                PeerLookupResult.Service(target: target, port: port, priority: priority, weight: weight, addresses: addresses)
             )
         }
         list.text = raw(remaining).map(Array.init) ?? []

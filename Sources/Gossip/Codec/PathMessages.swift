@@ -1,5 +1,5 @@
 /// Requests a member's connectivity to other members.
-struct PathRequest: Sendable, Equatable {
+struct ConnectivityRequest: Sendable, Equatable {
     /// The survey ID.
     ///
     /// The first request with this ID starts the check, and later ones poll for results.
@@ -11,18 +11,18 @@ struct PathRequest: Sendable, Equatable {
 /// Whether a member is reachable over UDP and TCP.
 ///
 /// Nil means not yet known.
-struct PathResult: Sendable, Equatable {
+struct ConnectivityResult: Sendable, Equatable {
     var udp: Bool?
     var tcp: Bool?
 }
 
 /// A member's connectivity results so far.
-struct PathAnswer: Sendable, Equatable {
+struct ConnectivityResponse: Sendable, Equatable {
     /// The result for one member.
     struct Entry: Sendable, Equatable {
         /// The name hash of the probed member.
         var name: UInt64
-        var result: PathResult
+        var result: ConnectivityResult
     }
 
     /// Whether the check has ended, so that the results are final.
@@ -34,7 +34,7 @@ struct PathAnswer: Sendable, Equatable {
 extension PayloadWriter {
     /// Appends a connectivity request.
     @discardableResult
-    mutating func pathRequest(_ request: PathRequest) -> Bool {
+    mutating func pathRequest(_ request: ConnectivityRequest) -> Bool {
         let mark = begin(.pathRequest)
         fixed64(request.survey)
         varint(UInt64(request.names.count))
@@ -43,7 +43,7 @@ extension PayloadWriter {
     }
 
     @discardableResult
-    mutating func pathAnswer(_ answer: PathAnswer) -> Bool {
+    mutating func pathAnswer(_ answer: ConnectivityResponse) -> Bool {
         let mark = begin(.pathAnswer)
         byte(answer.isOver ? 1 : 0)
         varint(UInt64(answer.entries.count))
@@ -60,7 +60,7 @@ extension PayloadWriter {
 
 extension PayloadReader {
     /// Reads a connectivity request.
-    mutating func pathRequest() -> PathRequest? {
+    mutating func pathRequest() -> ConnectivityRequest? {
         guard let survey = fixed64(), let count = count(ofAtLeast: 8) else { return nil }
         var names: [UInt64] = []
         names.reserveCapacity(count)
@@ -68,19 +68,19 @@ extension PayloadReader {
             guard let name = fixed64() else { return nil }
             names.append(name)
         }
-        return PathRequest(survey: survey, names: names)
+        return ConnectivityRequest(survey: survey, names: names)
     }
 
-    mutating func pathAnswer() -> PathAnswer? {
+    mutating func pathAnswer() -> ConnectivityResponse? {
         guard let flags = byte(), let count = count(ofAtLeast: 9) else { return nil }
-        var entries: [PathAnswer.Entry] = []
+        var entries: [ConnectivityResponse.Entry] = []
         entries.reserveCapacity(count)
         for _ in 0..<count {
             guard let name = fixed64(), let bits = byte() else { return nil }
-            let result = PathResult(udp: Self.passes(bits), tcp: Self.passes(bits &>> 2))
-            entries.append(PathAnswer.Entry(name: name, result: result))
+            let result = ConnectivityResult(udp: Self.passes(bits), tcp: Self.passes(bits &>> 2))
+            entries.append(ConnectivityResponse.Entry(name: name, result: result))
         }
-        return PathAnswer(isOver: flags & 1 != 0, entries: entries)
+        return ConnectivityResponse(isOver: flags & 1 != 0, entries: entries)
     }
 
     private static func passes(_ bits: UInt8) -> Bool? {

@@ -4,7 +4,7 @@ import Base
 ///
 /// For each subject the last writer wins, ordered by time and then node name. Weight and drain are separate overrides,
 /// so changes made on both sides of a partition merge.
-package struct Decision: Sendable, Hashable {
+package struct BackendOverride: Sendable, Hashable {
     /// Each kind has a separate message and file, since the first release supports only weight and drain overrides.
     package enum Kind: String, Sendable, CaseIterable {
         /// Changes the weight or drain state of an existing backend.
@@ -83,7 +83,7 @@ package struct Decision: Sendable, Hashable {
     }
 
     /// Whether this override replaces another about the same subject.
-    package func wins(over other: Decision) -> Bool {
+    package func wins(over other: BackendOverride) -> Bool {
         time == other.time ? origin > other.origin : time > other.time
     }
 
@@ -92,15 +92,15 @@ package struct Decision: Sendable, Hashable {
 
     /// A hash that is the same on every node.
     var hash: UInt64 {
-        var hash = Mixing.combine(subject.hash, time.milliseconds)
-        hash = Mixing.combine(hash, UInt64(time.counter))
-        return Mixing.combine(hash, Mixing.hash(origin))
+        var hash = HashMixer.combine(subject.hash, time.milliseconds)
+        hash = HashMixer.combine(hash, UInt64(time.counter))
+        return HashMixer.combine(hash, HashMixer.hash(origin))
     }
 }
 
-extension Decision {
+extension BackendOverride {
     /// The override's property and value as encoded in messages and files.
-    package struct Code: Sendable, Equatable {
+    package struct WireValue: Sendable, Equatable {
         /// Selects the operation within the kind, 0 to 63.
         package var choice: UInt8
         /// The value, or nil to clear an earlier override.
@@ -112,9 +112,9 @@ extension Decision {
         }
     }
 
-    package var code: Code {
-        guard kind == .addition else { return Code(choice: subject.property.rawValue, number: value) }
-        return value == Self.removed ? Code(choice: 1, number: 1) : Code(choice: 0, number: value)
+    package var code: WireValue {
+        guard kind == .addition else { return WireValue(choice: subject.property.rawValue, number: value) }
+        return value == Self.removed ? WireValue(choice: 1, number: 1) : WireValue(choice: 0, number: value)
     }
 
     /// Decodes an override from a message or file.
@@ -122,7 +122,7 @@ extension Decision {
     /// Returns nil if only a newer release supports it.
     package init?(
         _ kind: Kind,
-        _ code: Code,
+        _ code: WireValue,
         pool: String,
         backend: String,
         time: HybridTime,
@@ -145,9 +145,9 @@ extension Decision {
     }
 }
 
-extension Decision.Subject {
+extension BackendOverride.Subject {
     /// A hash that is the same on every node.
     var hash: UInt64 {
-        Mixing.combine(Mixing.combine(Mixing.hash(pool), Mixing.hash(backend)), UInt64(property.rawValue))
+        HashMixer.combine(HashMixer.combine(HashMixer.hash(pool), HashMixer.hash(backend)), UInt64(property.rawValue))
     }
 }

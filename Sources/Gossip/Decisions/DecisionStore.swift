@@ -1,7 +1,7 @@
 import Base
 
 /// A last-writer-wins store of backend overrides, which keeps cleared ones as tombstones for a while.
-struct DecisionStore: Sendable {
+struct OverrideStore: Sendable {
     /// The result of adding an override.
     enum Outcome: Sendable, Equatable {
         /// The override is now the current one for its subject.
@@ -14,8 +14,8 @@ struct DecisionStore: Sendable {
     }
 
     /// All overrides, sorted by subject.
-    private(set) var all: [Decision] = []
-    private var digests: [Decision.Kind: UInt64] = [:]
+    private(set) var all: [BackendOverride] = []
+    private var digests: [BackendOverride.Kind: UInt64] = [:]
     /// The wall-clock time at which the next override expires or is purged.
     private(set) var nextChange: UInt64?
     private let max: Int
@@ -23,7 +23,7 @@ struct DecisionStore: Sendable {
     /// The wall clock at the last call of ``expire(wall:)``.
     private var lookedAt: UInt64 = 0
     /// The last result of ``takeActive(wall:)``, or nil before the first call.
-    private var published: [Decision]?
+    private var published: [BackendOverride]?
     /// Whether the active overrides may have changed since they were last published.
     private var mayDiffer = true
     /// Whether the files on disk may differ from ``all``.
@@ -36,9 +36,9 @@ struct DecisionStore: Sendable {
     }
 
     /// A hash over all overrides of a kind that does not depend on their order.
-    func digest(of kind: Decision.Kind) -> UInt64 { digests[kind] ?? 0 }
+    func digest(of kind: BackendOverride.Kind) -> UInt64 { digests[kind] ?? 0 }
 
-    subscript(subject: Decision.Subject) -> Decision? {
+    subscript(subject: BackendOverride.Subject) -> BackendOverride? {
         let index = index(of: subject)
         return index < all.count && all[index].subject == subject ? all[index] : nil
     }
@@ -46,7 +46,7 @@ struct DecisionStore: Sendable {
     /// Stores an override unless the current one for its subject wins.
     ///
     /// `isRestored` is true if it was read from disk.
-    mutating func store(_ decision: Decision, wall: UInt64, isKept: Bool = false) -> Outcome {
+    mutating func store(_ decision: BackendOverride, wall: UInt64, isKept: Bool = false) -> Outcome {
         let index = index(of: decision.subject)
         if index < all.count, all[index].subject == decision.subject {
             guard decision.wins(over: all[index]) else { return .known }
@@ -73,7 +73,7 @@ struct DecisionStore: Sendable {
         guard hasGoneBack || nextChange.map({ $0 <= wall }) ?? false else { return }
         nextChange = nil
         mayDiffer = true
-        var rest: [Decision] = []
+        var rest: [BackendOverride] = []
         for decision in all {
             if let end = end(of: decision), end <= wall {
                 digests[decision.kind, default: 0] &-= decision.hash
@@ -87,7 +87,7 @@ struct DecisionStore: Sendable {
     }
 
     /// Returns the active overrides if they have changed since the last call.
-    mutating func takeInForce(wall: UInt64) -> [Decision]? {
+    mutating func takeInForce(wall: UInt64) -> [BackendOverride]? {
         guard mayDiffer else { return nil }
         mayDiffer = false
         let now = all.filter { !$0.isVoid(wall: wall) }
@@ -97,7 +97,7 @@ struct DecisionStore: Sendable {
     }
 
     /// Returns all overrides if there are unsaved changes, and marks them as saved.
-    mutating func takeUnkept() -> [Decision]? {
+    mutating func takeUnkept() -> [BackendOverride]? {
         guard isUnkept else { return nil }
         isUnkept = false
         return all
@@ -107,22 +107,22 @@ struct DecisionStore: Sendable {
     mutating func noteUnkept() { isUnkept = true }
 
     /// When an override is purged: one retention period after it is cleared or expires.
-    private func end(of decision: Decision) -> UInt64? {
+    private func end(of decision: BackendOverride) -> UInt64? {
         if let expiry = decision.expiry { return expiry.saturatingAdd(memory) }
         return decision.value == nil ? decision.time.milliseconds.saturatingAdd(memory) : nil
     }
 
-    private mutating func schedule(_ decision: Decision, wall: UInt64) {
+    private mutating func schedule(_ decision: BackendOverride, wall: UInt64) {
         for moment in [decision.expiry, end(of: decision)] {
             guard let moment, moment > wall else { continue }
             nextChange = Swift.min(nextChange ?? moment, moment)
         }
     }
 
-    private func hasRoom(for kind: Decision.Kind) -> Bool { all.count < max || all.count { $0.kind == kind } < max }
+    private func hasRoom(for kind: BackendOverride.Kind) -> Bool { all.count < max || all.count { $0.kind == kind } < max }
 
     /// Evicts the oldest inactive override of a kind.
-    private mutating func evict(_ kind: Decision.Kind, wall: UInt64) -> Bool {
+    private mutating func evict(_ kind: BackendOverride.Kind, wall: UInt64) -> Bool {
         let void = all.indices.filter { all[$0].kind == kind && all[$0].isVoid(wall: wall) }
         guard let oldest = void.min(by: { all[$0].time < all[$1].time }) else { return false }
         digests[kind, default: 0] &-= all.remove(at: oldest).hash
@@ -130,7 +130,7 @@ struct DecisionStore: Sendable {
     }
 
     /// The index or insertion point of a subject in ``all``.
-    private func index(of subject: Decision.Subject) -> Int { all.partitionPoint { $0.subject >= subject } }
+    private func index(of subject: BackendOverride.Subject) -> Int { all.partitionPoint { $0.subject >= subject } }
 }
 
 extension UInt64 {

@@ -1,6 +1,6 @@
 /// The health reports received from one peer, kept to forward to members that join later.
-struct OpinionTable: Sendable {
-    private struct Held: Sendable {
+struct HealthReportTable: Sendable {
+    private struct Entry: Sendable {
         var isUp: Bool
         var streak: UInt16
         var checkedAt: Duration
@@ -11,7 +11,7 @@ struct OpinionTable: Sendable {
         var heardAt: Duration?
     }
 
-    private var held: [BackendKey: Held] = [:]
+    private var held: [BackendKey: Entry] = [:]
 
     var isEmpty: Bool { held.isEmpty }
 
@@ -19,7 +19,7 @@ struct OpinionTable: Sendable {
     ///
     /// For forwarded reports, `trust` is how long a directly received report takes precedence. It is nil for reports
     /// that arrive in order from the member itself.
-    mutating func receive(_ opinions: [Opinion], now: Duration, max: Int, after trust: Duration?) -> [Opinion] {
+    mutating func receive(_ opinions: [HealthReport], now: Duration, max: Int, after trust: Duration?) -> [HealthReport] {
         opinions.filter { opinion in
             let checkedAt = now - .milliseconds(Int64(opinion.ageMilliseconds))
             if let old = held[opinion.key] {
@@ -30,7 +30,7 @@ struct OpinionTable: Sendable {
             } else if held.count >= max {
                 return false
             }
-            held[opinion.key] = Held(
+            held[opinion.key] = Entry(
                 isUp: opinion.isUp,
                 streak: opinion.streak,
                 checkedAt: checkedAt,
@@ -43,9 +43,9 @@ struct OpinionTable: Sendable {
     }
 
     /// Returns the reports refreshed within the given time, with updated ages, sorted by backend.
-    func fresh(now: Duration, within: Duration) -> [Opinion] {
+    func fresh(now: Duration, within: Duration) -> [HealthReport] {
         held.filter { now - $0.value.statedAt <= within }.sorted { $0.key < $1.key }.map { key, held in
-            Opinion(
+            HealthReport(
                 key: key,
                 isUp: held.isUp,
                 streak: held.streak,

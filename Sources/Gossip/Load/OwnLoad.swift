@@ -1,5 +1,5 @@
 /// This node's load and health reports; chooses which of them go into the packets of a tick, one gossip interval.
-struct OwnLoad: Sendable {
+struct LocalLoad: Sendable {
     /// The maximum number of packets per tick.
     ///
     /// The remainder waits for the next tick.
@@ -13,12 +13,12 @@ struct OwnLoad: Sendable {
     private(set) var sequence: UInt64 = 0
     private(set) var tickedAt: Duration?
     private var report = LoadReport()
-    private var opinions: [Opinion] = []
+    private var opinions: [HealthReport] = []
     private var opinionsAt = Duration.zero
-    private var rateTable = RollingTable()
-    private var countTable = RollingTable()
-    private var opinionTable = RollingTable()
-    private var clientTable = RollingTable()
+    private var rateTable = RollingUpdateTable()
+    private var countTable = RollingUpdateTable()
+    private var opinionTable = RollingUpdateTable()
+    private var clientTable = RollingUpdateTable()
 
     /// Replaces the node's load.
     mutating func update(_ report: LoadReport) {
@@ -35,7 +35,7 @@ struct OwnLoad: Sendable {
     }
 
     /// Replaces the node's health reports, keeping at most `max`.
-    mutating func update(_ opinions: [Opinion], now: Duration, max: Int) {
+    mutating func update(_ opinions: [HealthReport], now: Duration, max: Int) {
         self.opinions = opinions.count > max ? Array(opinions.prefix(max)) : opinions
         opinionsAt = now
         let taken = self.opinions
@@ -44,7 +44,7 @@ struct OwnLoad: Sendable {
         }
     }
 
-    func opinions(now: Duration) -> [Opinion] {
+    func opinions(now: Duration) -> [HealthReport] {
         opinions.indices.map { opinion($0, now: now) }
     }
 
@@ -56,7 +56,7 @@ struct OwnLoad: Sendable {
     ///   - limit: The maximum message size in bytes.
     ///   - wantsRelay: Whether receivers should forward the messages.
     /// - Returns: One message per packet. There is always at least one, with the node's totals.
-    mutating func tick(now: Duration, refreshPeriod: Duration, limit: Int, wantsRelay: Bool) -> [LoadPart] {
+    mutating func tick(now: Duration, refreshPeriod: Duration, limit: Int, wantsRelay: Bool) -> [LoadMessage] {
         let elapsed = tickedAt.map { now - $0 } ?? refreshPeriod
         // 15 % more than the elapsed time calls for, so that late ticks do not make the round longer than the refresh period.
         let share = refreshPeriod > .zero ? min(1, elapsed / refreshPeriod * 1.15) : 1
@@ -70,9 +70,9 @@ struct OwnLoad: Sendable {
         )[...]
         var uses = report.bucketUses[...]
         report.bucketUses = []
-        var parts: [LoadPart] = []
+        var parts: [LoadMessage] = []
         repeat {
-            var part = LoadPart(sequence: sequence, wantsRelay: wantsRelay)
+            var part = LoadMessage(sequence: sequence, wantsRelay: wantsRelay)
             part.report.inFlight = report.inFlight
             part.report.connections = report.connections
             part.report.accepted = report.accepted
@@ -113,7 +113,7 @@ struct OwnLoad: Sendable {
         }
     }
 
-    private func opinion(_ index: Int, now: Duration) -> Opinion {
+    private func opinion(_ index: Int, now: Duration) -> HealthReport {
         var opinion = opinions[index]
         let elapsed = (now - opinionsAt).wholeMilliseconds
         opinion.ageMilliseconds = UInt32(clamping: UInt64(opinion.ageMilliseconds) &+ elapsed)
@@ -122,7 +122,7 @@ struct OwnLoad: Sendable {
     }
 
     private mutating func fill(
-        _ list: inout [Opinion],
+        _ list: inout [HealthReport],
         from due: inout ArraySlice<Int>,
         room: inout Int,
         now: Duration
@@ -181,7 +181,7 @@ struct OwnLoad: Sendable {
             let size = 8 + PayloadWriter.size(of: value)
             guard size <= room else { return }
             room -= size
-            list.append(.init(key: CountedKey(rawValue: clientTable.key(index)), coded: value))
+            list.append(.init(key: ClientCountKey(rawValue: clientTable.key(index)), coded: value))
             clientTable.markTold(index)
             due.removeFirst()
         }

@@ -18,7 +18,7 @@ struct RelayPlan: Sendable {
         guard version != table.livingVersion else { return }
         version = table.livingVersion
         let order = ([0] + table.living).sorted { one, other in
-            let (first, second) = (Mixing.mix(table.entries[one].nameHash), Mixing.mix(table.entries[other].nameHash))
+            let (first, second) = (HashMixer.mix(table.entries[one].nameHash), HashMixer.mix(table.entries[other].nameHash))
             return first == second ? table.entries[one].identity < table.entries[other].identity : first < second
         }
         var count = 1

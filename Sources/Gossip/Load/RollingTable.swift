@@ -1,6 +1,6 @@
 /// Schedules absolute key-value pairs for sending: changed values, plus a rotating share so that each is resent
 /// regularly.
-struct RollingTable: Sendable {
+struct RollingUpdateTable: Sendable {
     private struct Entry: Sendable {
         var key: UInt64
         var value: UInt64

@@ -42,12 +42,12 @@ extension GossipMachine {
         guard !entry.others.isEmpty else { return }
         for address in entry.addresses where table.versions.reach(address) && !address.isSamePlace(as: entry.address) {
             let sequence = sendLinkPing(to: slot, at: address)
-            links.add(Detour(slot: slot, epoch: entry.identity.epoch, address: address, sequence: sequence))
+            links.add(AlternateAddressProbe(slot: slot, epoch: entry.identity.epoch, address: address, sequence: sequence))
         }
     }
 
     /// Switches to the alternate address at which a member responded.
-    mutating func apply(_ detour: Detour) {
+    mutating func apply(_ detour: AlternateAddressProbe) {
         let entry = table.entries[detour.slot]
         // The member may have advertised other addresses since the ping.
         guard entry.identity.epoch == detour.epoch, entry.isAt(detour.address) else { return }

@@ -5,11 +5,11 @@ extension GossipMachine {
     static let mergedNewsMax = 32
 
     /// Applies an override that an operator set on this node.
-    mutating func decide(_ subject: Decision.Subject, value: UInt32?, expiry: UInt64?) {
+    mutating func decide(_ subject: BackendOverride.Subject, value: UInt32?, expiry: UInt64?) {
         guard life != .left else { return }
         guard isNameable(subject) else { return note(.limitReached("length of a name")) }
         let time = clock.next(wall: wall, after: decisions[subject]?.time)
-        let decision = Decision(subject: subject, value: value, time: time, origin: own.name, expiry: expiry)
+        let decision = BackendOverride(subject: subject, value: value, time: time, origin: own.name, expiry: expiry)
         guard store(decision, isKept: false) else { return }
         broadcast(encoded(decision), for: decision.kind.protocolNumber)
     }
@@ -17,12 +17,12 @@ extension GossipMachine {
     /// Restores and gossips the overrides saved before a restart.
     ///
     /// Newer overrides from other nodes win.
-    mutating func restore(_ saved: [Decision]) {
+    mutating func restore(_ saved: [BackendOverride]) {
         for decision in saved where isNameable(decision.subject) { receive(decision, isRestored: true) }
         if decisions.all.count < saved.count { decisions.noteUnkept() }
     }
 
-    private func isNameable(_ subject: Decision.Subject) -> Bool {
+    private func isNameable(_ subject: BackendOverride.Subject) -> Bool {
         subject.pool.utf8.count <= settings.nameMax && subject.backend.utf8.count <= settings.nameMax
     }
 
@@ -30,7 +30,7 @@ extension GossipMachine {
     ///
     /// Returns false for nil, which stands for an invalid message.
     @discardableResult
-    mutating func receive(_ decision: Decision?, isRestored: Bool = false) -> Bool {
+    mutating func receive(_ decision: BackendOverride?, isRestored: Bool = false) -> Bool {
         guard let decision else { return false }
         if !clock.see(decision.time, wall: wall), !isRestored {
             note(.limitReached("clock of \(decision.origin) far ahead"))
@@ -43,7 +43,7 @@ extension GossipMachine {
     /// Stores and gossips an override.
     ///
     /// Returns whether it became the current one for its subject.
-    private mutating func store(_ decision: Decision, isKept: Bool) -> Bool {
+    private mutating func store(_ decision: BackendOverride, isKept: Bool) -> Bool {
         let outcome = decisions.store(decision, wall: wall, isKept: isKept)
         if outcome == .refused { note(.limitReached(decision.kind.rawValue)) }
         guard outcome == .stored else { return false }
@@ -54,7 +54,7 @@ extension GossipMachine {
     /// Queues an override for gossip.
     ///
     /// During a merge it is only recorded in ``MergedChanges``.
-    mutating func spread(_ decision: Decision) {
+    mutating func spread(_ decision: BackendOverride) {
         guard life == .running else { return }
         if merged != nil {
             merged?.decisions.append(decision)
@@ -82,7 +82,7 @@ extension GossipMachine {
         if let changed = decisions.takeUnkept() { effects.append(.keep(changed)) }
     }
 
-    private func encoded(_ decision: Decision) -> [UInt8] {
+    private func encoded(_ decision: BackendOverride) -> [UInt8] {
         Self.encoded { [wall] in $0.decision(decision, wall: wall) }
     }
 }

@@ -129,7 +129,7 @@ extension GossipMachine {
     }
 
     /// Announces a change in this node's metadata.
-    mutating func setOwn(_ facts: NodeFacts) {
+    mutating func setOwn(_ facts: MemberMetadata) {
         guard taken == nil, life != .left, facts != table.entries[0].facts else { return }
         var record = ownRecord
         record.facts = facts

@@ -91,7 +91,7 @@ extension GossipMachine {
         judge(.streams, of: check.slot, passes: passes)
     }
 
-    private mutating func judge(_ fault: LinkFault, of slot: Int, passes: Bool) {
+    private mutating func judge(_ fault: LinkFailure, of slot: Int, passes: Bool) {
         note(fault, of: slot, passes: passes)
         guard !passes else { return }
         guard table.entries[slot].link.isBlocked(fault) else {
@@ -101,14 +101,14 @@ extension GossipMachine {
         report(fault, of: slot)
     }
 
-    private mutating func note(_ fault: LinkFault, of slot: Int, passes: Bool) {
+    private mutating func note(_ fault: LinkFailure, of slot: Int, passes: Bool) {
         let wasBlocked = table.entries[slot].link.isBlocked(fault)
         table.entries[slot].link.note(fault, passes: passes)
         if table.entries[slot].link.isBlocked(fault) != wasBlocked { isViewStale = true }
     }
 
     /// Logs a link failure once per outage, and notifies the member, which may be causing it unknowingly.
-    private mutating func report(_ fault: LinkFault, of slot: Int) {
+    private mutating func report(_ fault: LinkFailure, of slot: Int) {
         // A failure that affects all members is probably caused by this node.
         let isEverywhere =
             table.living.count > 1 && table.living.allSatisfy { table.entries[$0].link.isDoubtful(fault) }

@@ -19,7 +19,7 @@ extension GossipMachine {
     /// Updates this node's health reports.
     ///
     /// They go out with the next load report, or immediately if none was sent recently.
-    mutating func setOwn(_ opinions: [Opinion]) {
+    mutating func setOwn(_ opinions: [HealthReport]) {
         if opinions.count > settings.opinionsMax { note(.limitReached("opinions")) }
         ownLoad.update(opinions, now: time, max: settings.opinionsMax)
         if time - (ownLoad.tickedAt ?? .zero) > settings.refreshPeriod { sendLoad() }
@@ -28,7 +28,7 @@ extension GossipMachine {
     /// Starts a tick.
     ///
     /// If the set of live members changed, all values are sent so that new members get them.
-    private mutating func tick(limit: Int, wantsRelay: Bool) -> [LoadPart] {
+    private mutating func tick(limit: Int, wantsRelay: Bool) -> [LoadMessage] {
         let isGreeting = greetedVersion != table.livingVersion
         greetedVersion = table.livingVersion
         return ownLoad.tick(
@@ -119,7 +119,7 @@ extension GossipMachine {
     }
 
     /// Handles a load message from a live member.
-    mutating func receive(_ part: LoadPart, of slot: Int) {
+    mutating func receive(_ part: LoadMessage, of slot: Int) {
         var part = part
         if let last = table.entries[slot].loadSequence, part.sequence < last { return }
         if table.entries[slot].loadSequence != part.sequence { table.entries[slot].bucketUsesHeard = [] }
@@ -127,7 +127,7 @@ extension GossipMachine {
         learn(part.protocolNumber, of: slot)
         if !part.report.bucketUses.isEmpty {
             let hash = part.report.bucketUses.reduce(UInt64(0)) {
-                Mixing.combine(Mixing.combine($0, $1.key.rawValue), $1.microseconds)
+                HashMixer.combine(HashMixer.combine($0, $1.key.rawValue), $1.microseconds)
             }
             if table.entries[slot].bucketUsesHeard.contains(hash) {
                 part.report.bucketUses = []
@@ -149,7 +149,7 @@ extension GossipMachine {
     }
 
     /// Handles health reports that another member forwarded.
-    mutating func receive(_ opinions: [Opinion], of owner: MemberIdentity) {
+    mutating func receive(_ opinions: [HealthReport], of owner: MemberIdentity) {
         guard let slot = table.slot(of: owner.name), slot > 0, table.entries[slot].isLiving,
             table.entries[slot].identity == owner
         else { return }

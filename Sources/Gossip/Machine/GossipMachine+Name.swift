@@ -1,7 +1,7 @@
 import Base
 
 /// The state of a node whose name was taken by a newer node.
-struct Taking: Sendable {
+struct NameConflictState: Sendable {
     /// Whether the runner was told to start again under this name, with a later epoch.
     var isOutlived: Bool
 }
@@ -37,7 +37,7 @@ extension GossipMachine {
         // A record with this node's own address must come from an earlier process of this node, after which the clock was set
         // back. In that case, and when no live node has the name, this node may take it again.
         let isFree = !record.state.isLiving || record.address.isSamePlace(as: table.entries[0].address)
-        taken = Taking(isOutlived: isFree)
+        taken = NameConflictState(isOutlived: isFree)
         table.update(0, to: record, now: time)
         isViewStale = true
         echoes = []

@@ -1,7 +1,7 @@
 /// Resolves backend host names through peers whose DNS still works.
 extension GossipMachine {
     /// Starts a lookup through peers.
-    mutating func find(_ question: NameList.Question) {
+    mutating func find(_ question: PeerLookupResult.Question) {
         guard life == .running, taken == nil else { return effects.append(.found(question, nil)) }
         names.add(question, now: time)
     }
@@ -17,9 +17,9 @@ extension GossipMachine {
         var writer = PayloadWriter(limit: settings.transferMax)
         for question in questions { writer.nameRequest(question) }
         writer.member(ownRecord)
-        for slot in members.shuffled(using: &random).prefix(NameSearch.membersAtOnce) {
+        for slot in members.shuffled(using: &random).prefix(PeerResolver.membersAtOnce) {
             let (member, address) = (table.entries[slot].nameHash, table.entries[slot].address)
-            let purpose = Exchanges.Purpose.names(member, search: names.number)
+            let purpose = PendingExchanges.Purpose.names(member, search: names.number)
             guard openExchange(purpose, to: address, request: writer.bytes) != nil else { break }
             names.ask(member, now: time)
         }
@@ -28,7 +28,7 @@ extension GossipMachine {
     }
 
     /// Responds to a peer's lookups with the results that this node has.
-    func answer(_ questions: [NameList.Question], by list: (NameList.Question) -> NameList?) -> [UInt8] {
+    func answer(_ questions: [PeerLookupResult.Question], by list: (PeerLookupResult.Question) -> PeerLookupResult?) -> [UInt8] {
         var writer = PayloadWriter(limit: settings.transferMax)
         writer.member(ownRecord)
         for question in questions {

@@ -1,9 +1,9 @@
 /// The state of connectivity checks between members.
-struct MemberPaths: Sendable {
+struct ConnectivityState: Sendable {
     /// This node's own check of which members it reaches; kept after it has ended, so that others can fetch the result.
-    var check: PathCheck?
+    var check: ConnectivityCheck?
     /// The cluster-wide survey that an operator started on this node, if any.
-    var survey: PathSurvey?
+    var survey: ConnectivitySurvey?
 
     /// When the next step is due; nil when there is nothing to do.
     var dueAt: Duration? {
@@ -33,8 +33,8 @@ extension GossipMachine {
             slot > 0 && table.entries[slot].state == .dead && time - table.entries[slot].since < Self.lostTime
         }
         let latest = lost.sorted { table.entries[$0].since > table.entries[$1].since }.prefix(Self.lostMax)
-        let members = ([0] + table.living + latest).map { PathEnd(table.entries[$0]) }
-        paths.survey = PathSurvey(random.next(), of: members, now: time)
+        let members = ([0] + table.living + latest).map { ConnectivityPeer(table.entries[$0]) }
+        paths.survey = ConnectivitySurvey(random.next(), of: members, now: time)
     }
 
     mutating func continuePaths() {
@@ -43,18 +43,18 @@ extension GossipMachine {
     }
 
     /// Responds to another member's path request with the results so far; the first request begins the check.
-    mutating func answerPathRequest(_ request: PathRequest) -> [UInt8] {
+    mutating func answerPathRequest(_ request: ConnectivityRequest) -> [UInt8] {
         var writer = PayloadWriter(limit: settings.transferMax)
         writer.pathAnswer(findPaths(for: request))
         writer.member(ownRecord)
         return writer.bytes
     }
 
-    private mutating func findPaths(for request: PathRequest) -> PathAnswer {
+    private mutating func findPaths(for request: ConnectivityRequest) -> ConnectivityResponse {
         if let check = paths.check, paths.check?.answers(request.survey) == true { return check.answer }
         let wanted = Set(request.names)
         let members = table.sorted.filter { $0 > 0 && wanted.contains(table.entries[$0].nameHash) }
-        let check = PathCheck(for: request.survey, of: members.map { PathEnd(table.entries[$0]) }, now: time)
+        let check = ConnectivityCheck(for: request.survey, of: members.map { ConnectivityPeer(table.entries[$0]) }, now: time)
         paths.check = check
         return check.answer
     }

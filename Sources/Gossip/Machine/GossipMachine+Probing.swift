@@ -114,7 +114,7 @@ extension GossipMachine {
     private mutating func openStreamProbe(_ index: Int) -> Bool {
         let slot = probes[index].slot
         let entry = table.entries[slot]
-        let purpose = Exchanges.Purpose.probe(slot: slot, epoch: entry.identity.epoch)
+        let purpose = PendingExchanges.Purpose.probe(slot: slot, epoch: entry.identity.epoch)
         guard let id = openStreamProbe(purpose, of: entry.record(now: time), target: entry.target, at: entry.address)
         else { return false }
         probes[index].stage = .stream
@@ -129,7 +129,7 @@ extension GossipMachine {
     ///
     /// - Returns: The exchange ID, or nil if too many exchanges are in progress.
     mutating func openStreamProbe(
-        _ purpose: Exchanges.Purpose,
+        _ purpose: PendingExchanges.Purpose,
         of record: MemberRecord,
         target: Ping.Target,
         at address: PeerAddress? = nil

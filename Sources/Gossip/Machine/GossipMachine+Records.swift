@@ -3,7 +3,7 @@ struct MergedChanges: Sendable {
     /// Members whose records changed.
     var slots: [Int] = []
     /// Overrides that were new.
-    var decisions: [Decision] = []
+    var decisions: [BackendOverride] = []
 }
 
 extension GossipMachine {
@@ -174,7 +174,7 @@ extension GossipMachine {
         if old.isLiving, isReplaced || !record.state.isLiving { effects.append(.gone(old.identity)) }
         if !record.state.isLiving {
             if old.isLiving { table.entries[slot].lastLived = time }
-            table.entries[slot].opinions = OpinionTable()
+            table.entries[slot].opinions = HealthReportTable()
             table.entries[slot].lastHeard = nil
             table.entries[slot].lastPacket = nil
             table.entries[slot].lastLoad = nil

@@ -1,5 +1,5 @@
 /// The address of a seed or former member that may be alive but is not known to be.
-private struct AbsentAddress {
+private struct ReconnectTarget {
     var address: PeerAddress
     /// The member that was there; nil for a seed.
     var slot: Int?
@@ -18,15 +18,15 @@ extension GossipMachine {
     /// members died on the days before.
     mutating func reviveNext() {
         agenda.revive = time + settings.reviveInterval
-        let seedPlaces = absentSeeds().map { AbsentAddress(address: $0, slot: nil) }
-        var recent: [AbsentAddress] = []
-        var others: [AbsentAddress] = []
+        let seedPlaces = absentSeeds().map { ReconnectTarget(address: $0, slot: nil) }
+        var recent: [ReconnectTarget] = []
+        var others: [ReconnectTarget] = []
         for slot in table.gone where slot > 0 {
             // A member that has left may have restarted, and may find nobody if all seeds are down.
             let entry = table.entries[slot]
             guard entry.state == .dead || time - entry.since < Self.returnTime else { continue }
             let isRecent = entry.lastLived.map { time - $0 < Self.recentTime } ?? false
-            let place = AbsentAddress(address: entry.address, slot: slot)
+            let place = ReconnectTarget(address: entry.address, slot: slot)
             if isRecent { recent.append(place) } else { others.append(place) }
         }
         // If a seed's address is that of a dead member, the ping is addressed to that member, which is then told that it counts
@@ -66,11 +66,11 @@ extension GossipMachine {
         }
     }
 
-    private func isAt(_ address: PeerAddress, _ place: AbsentAddress) -> Bool {
+    private func isAt(_ address: PeerAddress, _ place: ReconnectTarget) -> Bool {
         place.slot.map { table.entries[$0].isAt(address) } ?? false
     }
 
-    private mutating func ask(_ places: [AbsentAddress], turn: Int) {
+    private mutating func ask(_ places: [ReconnectTarget], turn: Int) {
         guard !places.isEmpty else { return }
         let place = places[turn % places.count]
         let round = turn / places.count

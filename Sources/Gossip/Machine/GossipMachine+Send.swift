@@ -1,7 +1,7 @@
 import Base
 
 /// A message that was just broadcast, and is repeated once with the next load report in case it was lost.
-struct Echo: Sendable {
+struct Rebroadcast: Sendable {
     var message: [UInt8]
     /// The lowest protocol number (``GossipProtocol``) of the members that it is sent to.
     var protocolNumber: UInt8
@@ -76,7 +76,7 @@ extension GossipMachine {
         for slot in broadcastTargets() where understood(by: slot) >= number {
             effects.append(.send(payload: writer.bytes, to: table.entries[slot].address))
         }
-        if echoes.count < 8 { echoes.append(Echo(message: message, protocolNumber: number)) }
+        if echoes.count < 8 { echoes.append(Rebroadcast(message: message, protocolNumber: number)) }
     }
 
     /// The live members and the dead ones, which may be alive across a partition.
@@ -134,7 +134,7 @@ extension GossipMachine {
     }
 
     /// Logs an event, subject to rate limiting.
-    mutating func note(_ note: GossipNote) {
+    mutating func note(_ note: GossipLogEvent) {
         if notes.allow(note, at: time) { effects.append(.note(note)) }
     }
 }

@@ -24,7 +24,7 @@ extension GossipMachine {
             writer.member(ownRecord)
         }
         if sections.contains(.decisions), isWhole {
-            for kind in Decision.Kind.allCases where kind.protocolNumber <= number {
+            for kind in BackendOverride.Kind.allCases where kind.protocolNumber <= number {
                 for decision in decisions.all where isWhole && decision.kind == kind {
                     isWhole = writer.decision(decision, wall: wall)
                 }
@@ -41,7 +41,7 @@ extension GossipMachine {
         return writer.bytes
     }
 
-    private func write(_ opinions: [Opinion], of owner: MemberIdentity, _ writer: inout PayloadWriter) -> Bool {
+    private func write(_ opinions: [HealthReport], of owner: MemberIdentity, _ writer: inout PayloadWriter) -> Bool {
         var rest = opinions[...]
         while !rest.isEmpty {
             let chunk = rest.prefix(Self.opinionsPerMessage)

@@ -1,6 +1,6 @@
 import Base
 
-struct Agenda: Sendable {
+struct GossipTimers: Sendable {
     /// When the next probe is due.
     var probe = Duration.zero
     /// When the next round of updates is due, or nil if none are queued.
@@ -30,7 +30,7 @@ extension GossipMachine {
     private static let lateGrace = Duration.milliseconds(50)
 
     /// Sets the time to that of an event, and makes up for late timers.
-    mutating func advance(to moment: GossipMoment) {
+    mutating func advance(to moment: GossipTime) {
         time = max(moment.monotonic, time)
         wall = moment.wallMilliseconds
         guard life == .running, let asked = agenda.asked else { return }
@@ -135,7 +135,7 @@ extension GossipMachine {
                     facts: entry.facts,
                     isTCPOnly: entry.isTCPOnly,
                     isParted: links.parted.contains(entry.identity),
-                    blocked: entry.isLiving ? LinkFault.allCases.filter(entry.link.isBlocked) : [],
+                    blocked: entry.isLiving ? LinkFailure.allCases.filter(entry.link.isBlocked) : [],
                     protocolNumber: entry.protocolNumber,
                     goneSince: entry.isLiving ? nil : entry.since
                 )

@@ -8,16 +8,16 @@ extension GossipMachine {
     private static let mergedMembersMax = 8
 
     /// The contents of a payload that came over TCP, apart from the state that was merged.
-    private struct Merge {
+    private struct TransferContents {
         var request: TransferSections?
         var isAnswer = false
         /// The sender's protocol number; nil where the payload has none, as with a TCP probe.
         var protocolNumber: UInt8?
         var streamPing: Ping.Target?
-        var pathRequest: PathRequest?
-        var pathAnswer: PathAnswer?
-        var nameRequests: [NameList.Question] = []
-        var nameAnswers: [NameList.Question: NameList] = [:]
+        var pathRequest: ConnectivityRequest?
+        var pathAnswer: ConnectivityResponse?
+        var nameRequests: [PeerLookupResult.Question] = []
+        var nameAnswers: [PeerLookupResult.Question: PeerLookupResult] = [:]
         var certificateQuestion: [UInt8]?
         var certificates: [UInt8]?
         /// The digest over the additions in the payload.
@@ -42,7 +42,7 @@ extension GossipMachine {
     }
 
     /// Sends a request over TCP and returns the exchange ID, or nil if too many are in progress.
-    mutating func openExchange(_ purpose: Exchanges.Purpose, to address: PeerAddress, request: [UInt8]) -> UInt64? {
+    mutating func openExchange(_ purpose: PendingExchanges.Purpose, to address: PeerAddress, request: [UInt8]) -> UInt64? {
         let deadline = time + settings.exchangeTimeout * Self.exchangePatience
         guard let id = exchanges.open(purpose, to: address, deadline: deadline) else { return nil }
         effects.append(.exchange(id: id, to: address, request: request))
@@ -111,7 +111,7 @@ extension GossipMachine {
     mutating func answerTransfer(
         _ request: [UInt8],
         from sender: MemberIdentity,
-        list: (NameList.Question) -> NameList?,
+        list: (PeerLookupResult.Question) -> PeerLookupResult?,
         certificates: ([UInt8]) -> [UInt8]?
     ) -> [UInt8]? {
         guard life != .idle else { return nil }
@@ -169,7 +169,7 @@ extension GossipMachine {
             let entry = table.entries[slot]
             let isAlive = entry.isLiving && entry.identity == sender && entry.identity.epoch == epoch
             endStreamProbe(id, slot: slot, isAlive: isAlive)
-        case .path(let name): paths.check?.endStream(to: name, passes: Mixing.hash(sender.name) == name)
+        case .path(let name): paths.check?.endStream(to: name, passes: HashMixer.hash(sender.name) == name)
         case .survey(let name): paths.survey?.receive(content.pathAnswer, of: name, now: time)
         case .names(let name, let search): names.receive(content.nameAnswers, of: name, in: search, now: time)
         case .certificates(let name): effects.append(.certificates(content.certificates, of: name))
@@ -178,7 +178,7 @@ extension GossipMachine {
         }
     }
 
-    mutating func fail(_ pending: Exchanges.Pending) {
+    mutating func fail(_ pending: PendingExchanges.Pending) {
         switch pending.purpose {
         case .join: endJoinRound()
         case .probe(let slot, _): endStreamProbe(pending.id, slot: slot, isAlive: false)
@@ -195,9 +195,9 @@ extension GossipMachine {
     }
 
     /// Merges a TCP payload and returns its other contents, or nil if its version is unsupported.
-    private mutating func merge(_ payload: [UInt8], from sender: MemberIdentity) -> Merge? {
+    private mutating func merge(_ payload: [UInt8], from sender: MemberIdentity) -> TransferContents? {
         guard var reader = PayloadReader(payload) else { return nil }
-        var content = Merge()
+        var content = TransferContents()
         merged = MergedChanges()
         while let kind = reader.next() {
             guard let kind = MessageKind(rawValue: kind) else { continue }

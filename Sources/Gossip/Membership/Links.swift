@@ -1,4 +1,4 @@
-extension LinkFault {
+extension LinkFailure {
     /// After this many failures in a row the traffic counts as blocked: packets are lost now and then, connections hardly ever
     /// fail.
     fileprivate var failuresMin: Int {
@@ -14,19 +14,19 @@ extension LinkFault {
 struct LinkState: Sendable {
     /// When the link is checked again.
     var dueAt = Duration.zero
-    private var failures: [LinkFault: Int] = [:]
+    private var failures: [LinkFailure: Int] = [:]
 
     /// Whether any kind of traffic failed in the last check.
     var isDoubtful: Bool { !failures.isEmpty }
 
     /// Whether this kind of traffic failed in the last check.
-    func isDoubtful(_ fault: LinkFault) -> Bool { failures[fault] != nil }
+    func isDoubtful(_ fault: LinkFailure) -> Bool { failures[fault] != nil }
 
     /// Whether this kind of traffic counts as blocked.
-    func isBlocked(_ fault: LinkFault) -> Bool { failures[fault, default: 0] >= fault.failuresMin }
+    func isBlocked(_ fault: LinkFailure) -> Bool { failures[fault, default: 0] >= fault.failuresMin }
 
     /// Records whether this type of traffic got through.
-    mutating func note(_ fault: LinkFault, passes: Bool) {
+    mutating func note(_ fault: LinkFailure, passes: Bool) {
         failures[fault] = passes ? nil : min(failures[fault, default: 0] + 1, fault.failuresMin)
     }
 }
@@ -63,7 +63,7 @@ struct LinkCheck: Sendable {
 }
 
 /// A ping to one of a member's alternate addresses.
-struct Detour: Sendable {
+struct AlternateAddressProbe: Sendable {
     var slot: Int
     var epoch: UInt64
     var address: PeerAddress
@@ -72,13 +72,13 @@ struct Detour: Sendable {
 }
 
 /// The running link checks and their findings.
-struct Links: Sendable {
+struct LinkMonitor: Sendable {
     private static let detoursMax = 64
     var checks: [LinkCheck] = []
     /// When the last check started.
     var checkedAt: Duration?
     /// Ongoing failures that have been logged, each with the member that it was logged for.
-    var told: [LinkFault: MemberIdentity] = [:]
+    var told: [LinkFailure: MemberIdentity] = [:]
     /// Members that have been logged as partitioned from this node.
     var parted: Set<MemberIdentity> = []
     /// When a member last reported that it cannot connect to this node.
@@ -86,16 +86,16 @@ struct Links: Sendable {
     /// When unsolicited packets stopped reaching this node, though replies still do.
     var unreachedSince: Duration?
     /// The latest pings to addresses that are not in use.
-    private var detours: [Detour] = []
+    private var detours: [AlternateAddressProbe] = []
 
     /// Remembers a ping to another address; the oldest one is forgotten when there are too many.
-    mutating func add(_ detour: Detour) {
+    mutating func add(_ detour: AlternateAddressProbe) {
         if detours.count >= Self.detoursMax { detours.removeFirst() }
         detours.append(detour)
     }
 
     /// Removes and returns the ping to another address that a member has acknowledged.
-    mutating func takeDetour(_ sequence: UInt64, of slot: Int) -> Detour? {
+    mutating func takeDetour(_ sequence: UInt64, of slot: Int) -> AlternateAddressProbe? {
         detours.firstIndex { $0.sequence == sequence && $0.slot == slot }.map { detours.remove(at: $0) }
     }
 }

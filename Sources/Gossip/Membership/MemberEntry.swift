@@ -12,7 +12,7 @@ struct MemberEntry: Sendable {
     var others: [PeerAddress] = []
     /// The incarnation of the record that supplied ``alternateAddresses``, if any.
     var othersToldAt: UInt64?
-    var facts: NodeFacts
+    var facts: MemberMetadata
     /// The member's ``GossipProtocol`` number, or nil until it announces one.
     var protocolNumber: UInt8?
     var isTCPOnly = false
@@ -42,7 +42,7 @@ struct MemberEntry: Sendable {
     var nextAccusation = Duration.zero
     /// Which types of traffic reach the member.
     var link = LinkState()
-    var opinions = OpinionTable()
+    var opinions = HealthReportTable()
     /// This entry's contribution to the table's digest.
     var digestPart: UInt64 = 0
     /// Whether the slot is free, since the member was forgotten.
@@ -53,7 +53,7 @@ struct MemberEntry: Sendable {
     /// `versions` are the IP versions that this node can send to.
     init(_ record: MemberRecord, now: Duration, versions: IPVersions) {
         identity = record.identity
-        nameHash = Mixing.hash(record.identity.name)
+        nameHash = HashMixer.hash(record.identity.name)
         incarnation = record.incarnation
         state = record.state
         address = record.address

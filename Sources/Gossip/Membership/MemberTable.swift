@@ -3,7 +3,7 @@ import Base
 /// The members, each in a slot that it keeps as long as it is remembered; slot 0 is the node itself.
 struct MemberTable: Sendable {
     /// The membership status of a packet's sender.
-    enum Standing: Sendable, Equatable {
+    enum SenderStatus: Sendable, Equatable {
         /// No member has the name.
         case unknown
         case living(Int)
@@ -51,7 +51,7 @@ struct MemberTable: Sendable {
 
     func slot(of name: String) -> Int? { slots[name] }
 
-    func standing(of sender: MemberIdentity) -> Standing {
+    func standing(of sender: MemberIdentity) -> SenderStatus {
         guard let slot = slots[sender.name] else { return .unknown }
         let epoch = entries[slot].identity.epoch
         if epoch == sender.epoch { return entries[slot].isLiving ? .living(slot) : .gone(slot) }
@@ -112,7 +112,7 @@ struct MemberTable: Sendable {
         digest &-= entries[slot].digestPart
         entries[slot].digestPart = 0
         entries[slot].isForgotten = true
-        entries[slot].opinions = OpinionTable()
+        entries[slot].opinions = HealthReportTable()
         slots[name] = nil
         sorted.removeAll { $0 == slot }
         free.append(slot)
@@ -129,8 +129,8 @@ struct MemberTable: Sendable {
     private mutating func refresh(_ slot: Int) {
         let entry = entries[slot]
         let phase: UInt64 = entry.state == .dead ? 1 : entry.state == .left ? 2 : 0
-        var part = Mixing.combine(entry.nameHash, entry.identity.epoch)
-        part = Mixing.combine(part, entry.incarnation &<< 2 | phase)
+        var part = HashMixer.combine(entry.nameHash, entry.identity.epoch)
+        part = HashMixer.combine(part, entry.incarnation &<< 2 | phase)
         digest = digest &- entry.digestPart &+ part
         entries[slot].digestPart = part
         setLiving(slot, entry.isLiving)

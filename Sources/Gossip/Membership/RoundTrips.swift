@@ -1,5 +1,5 @@
 /// Derives the ack timeout from the round-trip times of recent direct probes.
-struct RoundTrips: Sendable {
+struct RTTEstimator: Sendable {
     private static let capacity = 100
     private let range: ClosedRange<Duration>
     private var samples: [Duration] = []

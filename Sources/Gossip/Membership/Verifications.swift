@@ -1,7 +1,7 @@
 /// Members that are locally marked dead but reported alive by peers.
 ///
 /// Each is pinged a few times, and only a direct ack revives it.
-struct Verifications: Sendable {
+struct LivenessVerifications: Sendable {
     struct Item: Sendable {
         /// The member that is said to be alive.
         var identity: MemberIdentity

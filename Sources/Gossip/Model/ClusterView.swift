@@ -6,13 +6,13 @@ package struct ClusterView: Sendable, Equatable {
         /// The member's primary gossip address.
         package var address: PeerAddress
         package var otherAddresses: [PeerAddress]
-        package var facts: NodeFacts
+        package var facts: MemberMetadata
         /// Whether the member is reachable only over TCP, which suggests that UDP is blocked.
         package var isTCPOnly: Bool
         /// Whether this node cannot reach the member over UDP or TCP, though other members can.
         package var isParted: Bool
         /// The types of traffic that do not reach the member.
-        package var blocked: [LinkFault]
+        package var blocked: [LinkFailure]
         /// The member's ``GossipProtocol`` number, or nil until it announces one.
         package var protocolNumber: UInt8?
         /// The monotonic time at which the member died or left, or nil while it is live.
@@ -23,10 +23,10 @@ package struct ClusterView: Sendable, Equatable {
             state: MemberState,
             address: PeerAddress,
             otherAddresses: [PeerAddress] = [],
-            facts: NodeFacts,
+            facts: MemberMetadata,
             isTCPOnly: Bool = false,
             isParted: Bool = false,
-            blocked: [LinkFault] = [],
+            blocked: [LinkFailure] = [],
             protocolNumber: UInt8? = nil,
             goneSince: Duration? = nil
         ) {
@@ -53,14 +53,14 @@ package struct ClusterView: Sendable, Equatable {
     /// Members about to be purged are omitted.
     package var members: [Member]
     /// The active overrides, sorted by subject.
-    package var decisions: [Decision]
+    package var decisions: [BackendOverride]
     /// The lowest protocol number of the node and all live members; see ``GossipProtocol``.
     package var commonProtocol: UInt8
 
     package init(
         own: MemberIdentity,
         members: [Member],
-        decisions: [Decision],
+        decisions: [BackendOverride],
         commonProtocol: UInt8 = GossipProtocol.first
     ) {
         self.own = own

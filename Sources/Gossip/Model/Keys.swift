@@ -25,7 +25,7 @@ package struct PoolKey: Hashable, Sendable, Comparable {
 }
 
 /// Identifies a client of one limit in packets: a 64-bit hash of the limit's owner and the client key.
-package struct CountedKey: Hashable, Sendable {
+package struct ClientCountKey: Hashable, Sendable {
     package var rawValue: UInt64
 
     package init(rawValue: UInt64) {

@@ -1,5 +1,5 @@
 /// A kind of traffic that does not get through between two members, though other kinds do.
-package enum LinkFault: Sendable, Hashable, CaseIterable {
+package enum LinkFailure: Sendable, Hashable, CaseIterable {
     /// TCP connections fail while UDP works, as with a firewall.
     case streams
     /// Full packets are lost while small ones arrive: a link on the path has a smaller MTU than both ends assume.

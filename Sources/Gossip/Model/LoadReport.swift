@@ -41,7 +41,7 @@ package struct LoadReport: Sendable, Equatable {
 
     /// One client's connection count at the member, for connection limits.
     package struct ClientCount: Sendable, Equatable {
-        package var key: CountedKey
+        package var key: ClientCountKey
         /// The client's connections at this member, capped at ``countMax``.
         package var count: UInt32
         /// Whether the member requests the other members' counts.
@@ -50,7 +50,7 @@ package struct LoadReport: Sendable, Equatable {
         /// The highest count on the wire, which exceeds any limit.
         package static let countMax: UInt32 = 1 << 24
 
-        package init(key: CountedKey, count: UInt32, asks: Bool) {
+        package init(key: ClientCountKey, count: UInt32, asks: Bool) {
             self.key = key
             self.count = min(count, Self.countMax)
             self.asks = asks
@@ -58,7 +58,7 @@ package struct LoadReport: Sendable, Equatable {
     }
 
     /// The minimum time for which a reachable member keeps reporting a backend after removing it.
-    package static let farewellTime = Duration.milliseconds(800) * (RollingTable.farewellsMax - 1)
+    package static let farewellTime = Duration.milliseconds(800) * (RollingUpdateTable.farewellsMax - 1)
 
     /// In-flight counts by backend.
     package var counts: [BackendCount]

@@ -1,5 +1,5 @@
 /// A member's service discovery result, from DNS or a URL.
-package struct NameList: Sendable, Equatable {
+package struct PeerLookupResult: Sendable, Equatable {
     package struct Question: Sendable, Hashable {
         /// The type of the records that are wanted.
         package enum Kind: UInt8, Sendable, Hashable, CaseIterable {

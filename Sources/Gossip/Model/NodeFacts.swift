@@ -1,5 +1,5 @@
 /// The metadata that a member announces about itself, replicated with its member record.
-package struct NodeFacts: Sendable, Hashable {
+package struct MemberMetadata: Sendable, Hashable {
     /// The host name, at most 255 bytes, shared by all instances on the host.
     package var host: String
     /// The 1-based instance number on the host, or 0 if the node was started without one.

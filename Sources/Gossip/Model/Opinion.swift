@@ -1,5 +1,5 @@
 /// One member's active health check result for a backend.
-package struct Opinion: Sendable, Equatable {
+package struct HealthReport: Sendable, Equatable {
     package var key: BackendKey
     /// Whether the backend is up by the member's thresholds.
     package var isUp: Bool

@@ -1,6 +1,6 @@
 /// The result of a connectivity survey between members.
-package struct PathFindings: Sendable, Equatable {
-    package enum Answer: String, Sendable, Equatable {
+package struct ConnectivitySurveyResult: Sendable, Equatable {
+    package enum ResponseStatus: String, Sendable, Equatable {
         /// The member reported its connectivity.
         case told
         /// The member's release does not support surveys.
@@ -18,7 +18,7 @@ package struct PathFindings: Sendable, Equatable {
         ///
         /// Recently dead members are surveyed too, since they may only be unreachable.
         package var isLiving: Bool
-        package var answer: Answer
+        package var answer: ResponseStatus
     }
 
     /// The network path from one member to another.

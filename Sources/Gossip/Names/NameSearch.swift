@@ -2,7 +2,7 @@
 ///
 /// Lookups tend to fail together, so all pending names are sent to a few members at once and the freshest answer wins.
 /// Names that remain unresolved are sent to other members.
-struct NameSearch: Sendable {
+struct PeerResolver: Sendable {
     /// The number of members queried concurrently.
     static let membersAtOnce = 3
     /// The maximum number of members queried for one name.
@@ -17,8 +17,8 @@ struct NameSearch: Sendable {
     private static let patience = Duration.seconds(1)
 
     /// The questions of the current search, each with the most recent answer so far.
-    private var open: [(question: NameList.Question, best: NameList?)] = []
-    private var waiting: [NameList.Question] = []
+    private var open: [(question: PeerLookupResult.Question, best: PeerLookupResult?)] = []
+    private var waiting: [PeerLookupResult.Question] = []
     /// Hashes of the names of the members that were asked in the current search.
     private var asked: Set<UInt64> = []
     /// The queried members that have not responded yet.
@@ -28,10 +28,10 @@ struct NameSearch: Sendable {
     /// When the next step is due; nil when there is nothing to do, or only an answer to wait for.
     private(set) var dueAt: Duration?
 
-    var questions: [NameList.Question] { open.map(\.question) }
+    var questions: [PeerLookupResult.Question] { open.map(\.question) }
 
     /// Adds a question for the next search, unless it is being asked already.
-    mutating func add(_ question: NameList.Question, now: Duration) {
+    mutating func add(_ question: PeerLookupResult.Question, now: Duration) {
         guard !waiting.contains(question), !open.contains(where: { $0.question == question }) else { return }
         waiting.append(question)
         if dueAt == nil { dueAt = now + Self.gathering }
@@ -40,7 +40,7 @@ struct NameSearch: Sendable {
     /// Removes the questions that have an answer; when none is left, begins the next search.
     ///
     /// - Returns: These questions, each with its most recent answer.
-    mutating func takeFound() -> [(question: NameList.Question, list: NameList)] {
+    mutating func takeFound() -> [(question: PeerLookupResult.Question, list: PeerLookupResult)] {
         let found = open.compactMap { item in item.best.map { (question: item.question, list: $0) } }
         open.removeAll { $0.best != nil }
         if open.isEmpty {
@@ -65,7 +65,7 @@ struct NameSearch: Sendable {
     /// Records a member's answers to a search.
     ///
     /// `member` is a name hash, and `lists` is empty if the request failed.
-    mutating func receive(_ lists: [NameList.Question: NameList], of member: UInt64, in number: Int, now: Duration) {
+    mutating func receive(_ lists: [PeerLookupResult.Question: PeerLookupResult], of member: UInt64, in number: Int, now: Duration) {
         guard number == self.number, pending.remove(member) != nil else { return }
         for index in open.indices {
             guard let list = lists[open[index].question] else { continue }
@@ -78,7 +78,7 @@ struct NameSearch: Sendable {
     /// Ends the current search if no answer is awaited any more; for when there is no other member to ask.
     ///
     /// - Returns: The questions that remain without an answer.
-    mutating func giveUp(now: Duration) -> [NameList.Question] {
+    mutating func giveUp(now: Duration) -> [PeerLookupResult.Question] {
         guard pending.isEmpty else { return [] }
         let questions = questions
         open = []

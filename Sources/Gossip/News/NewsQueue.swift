@@ -1,7 +1,7 @@
 /// Updates to piggyback on outgoing packets, such as changed member records and overrides.
 ///
 /// Each is sent a limited number of times, ordered by priority and then by fewest transmissions.
-struct NewsQueue: Sendable {
+struct GossipUpdateQueue: Sendable {
     /// Update types, highest priority first.
     ///
     /// A lower priority never displaces a higher one.

@@ -1,9 +1,9 @@
 /// Checks this node's UDP and TCP connectivity to other members.
-struct PathCheck: Sendable {
+struct ConnectivityCheck: Sendable {
     /// The network path to one member.
-    struct Way: Sendable {
+    struct Path: Sendable {
         /// The progress of the TCP probe.
-        enum Stream: Sendable {
+        enum TCPProbeState: Sendable {
             /// Not sent yet.
             case none
             /// Waiting for the response.
@@ -12,13 +12,13 @@ struct PathCheck: Sendable {
             case over
         }
 
-        let end: PathEnd
-        var result = PathResult()
+        let end: ConnectivityPeer
+        var result = ConnectivityResult()
         /// The sequence numbers of the pings sent.
         var pings: [UInt64] = []
         /// When the next ping is due, or when the last one times out.
         var nextPing = Duration.zero
-        var stream = Stream.none
+        var stream = TCPProbeState.none
     }
 
     /// Pings without a response after which UDP counts as blocked: packet loss alone sometimes causes three in a row.
@@ -39,22 +39,22 @@ struct PathCheck: Sendable {
     /// The IDs of the surveys that this check serves.
     private var surveys: [UInt64]
     /// The paths to the members.
-    var ways: [Way]
+    var ways: [Path]
     private let deadline: Duration
     /// When the next step is due; nil once the check is over.
     private(set) var dueAt: Duration?
 
     /// Starts probing `members` for the survey with the given ID.
-    init(for survey: UInt64, of members: [PathEnd], now: Duration) {
+    init(for survey: UInt64, of members: [ConnectivityPeer], now: Duration) {
         surveys = [survey]
-        ways = members.map { Way(end: $0) }
+        ways = members.map { Path(end: $0) }
         deadline = now + Self.patience
         dueAt = now
     }
 
     /// The results so far.
-    var answer: PathAnswer {
-        PathAnswer(isOver: dueAt == nil, entries: ways.map { .init(name: $0.end.nameHash, result: $0.result) })
+    var answer: ConnectivityResponse {
+        ConnectivityResponse(isOver: dueAt == nil, entries: ways.map { .init(name: $0.end.nameHash, result: $0.result) })
     }
 
     /// Whether this check serves a survey.

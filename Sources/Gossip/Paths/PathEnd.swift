@@ -1,5 +1,5 @@
 /// A member to probe or query in a connectivity survey.
-struct PathEnd: Sendable {
+struct ConnectivityPeer: Sendable {
     let name: String
     let target: Ping.Target
     /// The address that this node sends to.

@@ -1,11 +1,11 @@
 /// Starts a connectivity check on every member and polls until all have finished.
-struct PathSurvey: Sendable {
+struct ConnectivitySurvey: Sendable {
     struct Member: Sendable {
-        let end: PathEnd
+        let end: ConnectivityPeer
         /// The member's response status, or nil while undecided.
-        var answer: PathFindings.Answer?
+        var answer: ConnectivitySurveyResult.ResponseStatus?
         /// The member's results so far, keyed by name hash.
-        var found: [UInt64: PathResult] = [:]
+        var found: [UInt64: ConnectivityResult] = [:]
         /// Whether a response is awaited.
         var isAsked = false
         /// The number of requests without a response.
@@ -25,16 +25,16 @@ struct PathSurvey: Sendable {
     /// The overall timeout, after which unfinished checks are abandoned.
     private static let patience = Duration.seconds(15)
 
-    let request: PathRequest
+    let request: ConnectivityRequest
     private(set) var members: [Member]
     private let deadline: Duration
     /// When the next step is due.
     private(set) var dueAt: Duration
 
     /// Starts a survey of `members` with the given ID.
-    init(_ survey: UInt64, of members: [PathEnd], now: Duration) {
+    init(_ survey: UInt64, of members: [ConnectivityPeer], now: Duration) {
         self.members = members.map { Member(end: $0, answer: $0.canTell ? nil : .older, nextQuestion: now) }
-        request = PathRequest(survey: survey, names: members.map(\.nameHash))
+        request = ConnectivityRequest(survey: survey, names: members.map(\.nameHash))
         deadline = now + Self.patience
         dueAt = now
     }
@@ -50,7 +50,7 @@ struct PathSurvey: Sendable {
     /// Records the response of the member with this name hash.
     ///
     /// Nil means that the request failed.
-    mutating func receive(_ answer: PathAnswer?, of name: UInt64, now: Duration) {
+    mutating func receive(_ answer: ConnectivityResponse?, of name: UInt64, now: Duration) {
         guard let index = members.firstIndex(where: { $0.end.nameHash == name && $0.isAsked }) else { return }
         members[index].isAsked = false
         members[index].nextQuestion = now + (members[index].found.isEmpty ? Self.firstPause : Self.pause)
@@ -68,18 +68,18 @@ struct PathSurvey: Sendable {
     /// Schedules the next step.
     ///
     /// - Returns: The results once the survey is over; nil before.
-    mutating func endTurn(now: Duration) -> PathFindings? {
+    mutating func endTurn(now: Duration) -> ConnectivitySurveyResult? {
         dueAt = now + Self.pace
         return now >= deadline || members.allSatisfy { $0.answer != nil } ? findings : nil
     }
 
-    private var findings: PathFindings {
-        var (passing, faults) = (0, [PathFindings.Path]())
+    private var findings: ConnectivitySurveyResult {
+        var (passing, faults) = (0, [ConnectivitySurveyResult.Path]())
         let sorted = members.sorted { $0.end.name < $1.end.name }
         for from in sorted where from.answer == .told || !from.found.isEmpty {
             for to in sorted where to.end.name != from.end.name {
-                let result = from.found[to.end.nameHash] ?? PathResult()
-                if result == PathResult(udp: true, tcp: true) {
+                let result = from.found[to.end.nameHash] ?? ConnectivityResult()
+                if result == ConnectivityResult(udp: true, tcp: true) {
                     passing += 1
                 } else {
                     faults.append(.init(from: from.end.name, to: to.end.name, udp: result.udp, tcp: result.tcp))
@@ -87,13 +87,13 @@ struct PathSurvey: Sendable {
             }
         }
         let told = sorted.map { member in
-            PathFindings.Member(
+            ConnectivitySurveyResult.Member(
                 name: member.end.name,
                 address: member.end.address,
                 isLiving: member.end.isLiving,
                 answer: member.answer ?? (member.found.isEmpty ? .silent : .told)
             )
         }
-        return PathFindings(members: told, passing: passing, faults: faults)
+        return ConnectivitySurveyResult(members: told, passing: passing, faults: faults)
     }
 }

@@ -14,7 +14,7 @@ package enum KeyFile {
         }
         var keys: [ClusterKey] = []
         var lines: [KeyID: Int] = [:]
-        var faults: [KeyFileError.Fault] = []
+        var faults: [KeyFileError.Issue] = []
         for (index, line) in bytes.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false).enumerated() {
             let number = index + 1
             switch key(of: line) {

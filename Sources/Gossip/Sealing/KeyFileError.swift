@@ -3,7 +3,7 @@
 /// None of them quotes a key.
 package struct KeyFileError: Error, Sendable, Equatable, CustomStringConvertible {
     /// One error and its line.
-    package struct Fault: Sendable, Equatable {
+    package struct Issue: Sendable, Equatable {
         /// The 1-based line number, or nil if the error concerns the whole file.
         package var line: Int?
         package var problem: Problem
@@ -45,9 +45,9 @@ package struct KeyFileError: Error, Sendable, Equatable, CustomStringConvertible
     /// The errors in line order.
     ///
     /// Never empty.
-    package var faults: [Fault]
+    package var faults: [Issue]
 
-    package init(file: String, faults: [Fault]) {
+    package init(file: String, faults: [Issue]) {
         self.file = file
         self.faults = faults
     }

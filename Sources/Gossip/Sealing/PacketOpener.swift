@@ -1,15 +1,15 @@
 import Cryptography
 
 /// The result of authenticating and decrypting a packet or frame.
-package enum PacketOpening: Sendable, Equatable {
+package enum PacketOpenResult: Sendable, Equatable {
     /// The packet is authentic and not a replay, or the cluster is insecure.
-    case opened(payload: [UInt8], kind: SealKind, mark: SealMark)
+    case opened(payload: [UInt8], kind: SealKind, mark: SealedMessageID)
     /// The packet is authentic, but a later epoch of its sender has been seen.
     case superseded(MemberIdentity, newest: MemberIdentity)
-    case dropped(PacketFault)
+    case dropped(PacketDropReason)
 
     /// Why the packet was dropped, or nil if it was opened.
-    package var fault: PacketFault? {
+    package var fault: PacketDropReason? {
         switch self {
         case .opened: nil
         case .superseded: .superseded
@@ -68,7 +68,7 @@ package struct PacketOpener: Sendable {
     /// Opens a UDP packet.
     ///
     /// If `now` is given, a packet that arrives long after newer ones is rejected as a replay.
-    package mutating func packet(_ bytes: [UInt8], now: Duration? = nil) -> PacketOpening {
+    package mutating func packet(_ bytes: [UInt8], now: Duration? = nil) -> PacketOpenResult {
         guard bytes.count <= PacketSealer.packetMax else { return .dropped(.oversized) }
         self.now = now
         defer { self.now = nil }
@@ -78,13 +78,13 @@ package struct PacketOpener: Sendable {
     /// Opens a request frame, given without its length prefix.
     ///
     /// The response must be bound to the returned message ID.
-    package mutating func request(_ bytes: [UInt8]) -> PacketOpening {
+    package mutating func request(_ bytes: [UInt8]) -> PacketOpenResult {
         guard bytes.count <= frameMax else { return .dropped(.oversized) }
         return open(bytes, as: .request, answering: nil)
     }
 
     /// Opens a response frame, given without its length prefix, which must be bound to `request`.
-    package mutating func answer(_ bytes: [UInt8], to request: SealMark) -> PacketOpening {
+    package mutating func answer(_ bytes: [UInt8], to request: SealedMessageID) -> PacketOpenResult {
         guard bytes.count <= frameMax else { return .dropped(.oversized) }
         return open(bytes, as: .answer, answering: request)
     }
@@ -94,8 +94,8 @@ package struct PacketOpener: Sendable {
     /// `bytes` is the whole frame or at least ``SealHeader/sizeMax`` bytes. A response must be bound to `request`.
     ///
     /// - Returns: The reason to drop the frame, or nil if it may be valid.
-    package func foresee(_ bytes: [UInt8], as kind: SealKind, answering request: SealMark?) -> PacketFault? {
-        do throws(PacketFault) {
+    package func foresee(_ bytes: [UInt8], as kind: SealKind, answering request: SealedMessageID?) -> PacketDropReason? {
+        do throws(PacketDropReason) {
             _ = try admit(bytes, as: kind, answering: request)
             return nil
         } catch {
@@ -103,10 +103,10 @@ package struct PacketOpener: Sendable {
         }
     }
 
-    private mutating func open(_ bytes: [UInt8], as kind: SealKind, answering request: SealMark?) -> PacketOpening {
-        do throws(PacketFault) {
+    private mutating func open(_ bytes: [UInt8], as kind: SealKind, answering request: SealedMessageID?) -> PacketOpenResult {
+        do throws(PacketDropReason) {
             let (header, size, key) = try admit(bytes, as: kind, answering: request)
-            let mark = SealMark(sender: header.sender, counter: header.counter)
+            let mark = SealedMessageID(sender: header.sender, counter: header.counter)
             guard let key else { return .opened(payload: Array(bytes[size...]), kind: header.kind, mark: mark) }
             guard bytes.count >= size + SealHeader.tagSize else { throw .malformed }
             let latest = latestEpoch(of: header.sender.name)
@@ -132,8 +132,8 @@ package struct PacketOpener: Sendable {
     private func admit(
         _ bytes: [UInt8],
         as kind: SealKind,
-        answering request: SealMark?
-    ) throws(PacketFault) -> (header: SealHeader, size: Int, key: ClusterKey?) {
+        answering request: SealedMessageID?
+    ) throws(PacketDropReason) -> (header: SealHeader, size: Int, key: ClusterKey?) {
         let (header, size) = try SealHeader.parse(bytes)
         guard header.kind == kind else { throw .malformed }
         switch security {

@@ -61,21 +61,21 @@ package struct PacketSealer: Sendable {
     /// Seals a request, or returns nil if it is too large.
     ///
     /// The frame has no length prefix, and the response must be bound to the returned message ID.
-    package mutating func request(_ payload: [UInt8]) -> (frame: [UInt8], mark: SealMark)? {
-        seal(payload, .request, answering: nil).map { ($0.bytes, SealMark(sender: own, counter: $0.counter)) }
+    package mutating func request(_ payload: [UInt8]) -> (frame: [UInt8], mark: SealedMessageID)? {
+        seal(payload, .request, answering: nil).map { ($0.bytes, SealedMessageID(sender: own, counter: $0.counter)) }
     }
 
     /// Seals the response to `request`, or returns nil if it is too large.
     ///
     /// The frame has no length prefix.
-    package mutating func answer(_ payload: [UInt8], to request: SealMark) -> [UInt8]? {
+    package mutating func answer(_ payload: [UInt8], to request: SealedMessageID) -> [UInt8]? {
         seal(payload, .answer, answering: request)?.bytes
     }
 
     private mutating func seal(
         _ payload: [UInt8],
         _ kind: SealKind,
-        answering request: SealMark?
+        answering request: SealedMessageID?
     ) -> (bytes: [UInt8], counter: UInt64)? {
         let sizeMax = kind == .packet ? Self.packetMax : frameMax
         let counter = counters[Int(kind.rawValue)]

@@ -41,7 +41,7 @@ package struct SealHeader: Sendable, Equatable {
     }
 
     /// Parses the header at the start of `bytes` and returns it with its size.
-    static func parse(_ bytes: [UInt8]) throws(PacketFault) -> (header: SealHeader, size: Int) {
+    static func parse(_ bytes: [UInt8]) throws(PacketDropReason) -> (header: SealHeader, size: Int) {
         guard bytes.starts(with: magic) else { throw .foreign }
         guard bytes.count > fixedSize else { throw .malformed }
         let version = bytes[4]

@@ -14,7 +14,7 @@ package enum SealKind: UInt8, Sendable, Hashable, CaseIterable {
 /// Identifies a sealed message by sender and counter.
 ///
 /// A response is bound to its request's ID.
-package struct SealMark: Sendable, Hashable {
+package struct SealedMessageID: Sendable, Hashable {
     package var sender: MemberIdentity
     package var counter: UInt64
 
@@ -25,7 +25,7 @@ package struct SealMark: Sendable, Hashable {
 }
 
 /// Why a received packet or frame was dropped.
-package enum PacketFault: UInt8, Error, Sendable, Hashable, CaseIterable {
+package enum PacketDropReason: UInt8, Error, Sendable, Hashable, CaseIterable {
     /// The Apus magic number is missing.
     case foreign
     /// The format version is unsupported.

@@ -7,7 +7,7 @@ import Cryptography
 /// node.
 struct SenderTable: Sendable {
     /// The state for one sender's latest epoch.
-    struct Life: Sendable {
+    struct SenderState: Sendable {
         let epoch: UInt64
         /// Counters seen, by kind; responses are bound to their request and need none.
         private var windows: [SealKind: ReplayWindow] = [:]
@@ -33,7 +33,7 @@ struct SenderTable: Sendable {
     }
 
     private let sizeMax: Int
-    private var lives: [String: Life] = [:]
+    private var lives: [String: SenderState] = [:]
     private var marks: UInt64 = 0
 
     /// Creates a table for up to `sizeMax` senders.
@@ -44,14 +44,14 @@ struct SenderTable: Sendable {
     /// How many senders are remembered.
     var count: Int { lives.count }
 
-    subscript(_ name: String) -> Life? { lives[name] }
+    subscript(_ name: String) -> SenderState? { lives[name] }
 
     /// Records an authentic payload from the sender's latest known epoch or a later one.
     mutating func mark(_ header: SealHeader, key: SymmetricKey, now: Duration?) {
         marks &+= 1
         let name = header.sender.name
         if lives[name] == nil { makeRoom() }
-        if lives[name]?.epoch != header.sender.epoch { lives[name] = Life(epoch: header.sender.epoch) }
+        if lives[name]?.epoch != header.sender.epoch { lives[name] = SenderState(epoch: header.sender.epoch) }
         lives[name]?.heard = marks
         lives[name]?.mark(header.kind, header.counter, now: now)
         if lives[name]?.keys[header.key] == nil { lives[name]?.keys[header.key] = key }

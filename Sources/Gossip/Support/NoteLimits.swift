@@ -1,15 +1,15 @@
 import Base
 
 /// Rate-limits log events by category, so that events an outsider can trigger do not suppress the others.
-struct NoteLimits: Sendable {
+struct GossipLogLimiter: Sendable {
     private static let limitPause = Duration.seconds(60)
     private static let textsMax = 16
-    private var events = EventAllowance(burst: 128, perSecond: 10)
-    private var malformed = EventAllowance(burst: 4, perSecond: 0.2)
+    private var events = EventRateLimiter(burst: 128, perSecond: 10)
+    private var malformed = EventRateLimiter(burst: 4, perSecond: 0.2)
     private var limits: [String: Duration] = [:]
 
     /// Returns whether an event may be logged now, and counts it.
-    mutating func allow(_ note: GossipNote, at now: Duration) -> Bool {
+    mutating func allow(_ note: GossipLogEvent, at now: Duration) -> Bool {
         switch note {
         case .limitReached(let text):
             if let last = limits[text], now - last < Self.limitPause { return false }

@@ -2,7 +2,7 @@
 ///
 /// In a busy cluster, digests differ briefly while updates spread. If two members cannot converge because one cannot
 /// reach a third, transfers do not help, so they back off.
-struct DigestWatch: Sendable {
+struct AntiEntropyScheduler: Sendable {
     private static let pause = Duration.seconds(1)
     private static let firstBackoff = Duration.seconds(4)
     private static let lastBackoff = Duration.seconds(32)

@@ -1,5 +1,5 @@
 /// The body format of a locally generated response.
-package enum AnswerFormat: Sendable, CaseIterable {
+package enum ResponseFormat: Sendable, CaseIterable {
     /// A line of plain text, for clients that accept anything.
     case text
     /// `application/problem+json` (RFC 9457).
@@ -46,7 +46,7 @@ package enum AnswerFormat: Sendable, CaseIterable {
     /// - Returns: Nil if none is acceptable.
     package static func preferred(by accept: UnsafeRawBufferPointer, among formats: [Self]) -> Self? {
         guard !accept.isEmpty else { return formats.first }
-        let ranges = Array(QualityList(accept))
+        let ranges = Array(QualityValueList(accept))
         var best: (format: Self, rank: Rank)?
         for format in formats {
             guard let rank = format.mediaTypes.map({ Self.rank(of: $0, in: ranges) }).max(), rank.quality > 0 else {
@@ -59,7 +59,7 @@ package enum AnswerFormat: Sendable, CaseIterable {
 
     /// Whether Accept looks like a browser navigation: HTML has the highest q-value and JSON is not listed first.
     package static func isPageWanted(by accept: UnsafeRawBufferPointer) -> Bool {
-        let ranges = Array(QualityList(accept))
+        let ranges = Array(QualityValueList(accept))
         let most = ranges.map(\.quality).max() ?? 0
         let best = ranges.filter { $0.quality == most }.map { String(lowercase: $0.name) }
         guard most > 0, let first = best.first, !first.hasSuffix("json") else { return false }
@@ -67,7 +67,7 @@ package enum AnswerFormat: Sendable, CaseIterable {
     }
 
     /// Ranks a media type by the most specific range that matches it (RFC 9110 section 12.5.1).
-    private static func rank(of type: StaticString, in ranges: [QualityList.Member]) -> Rank {
+    private static func rank(of type: StaticString, in ranges: [QualityValueList.Member]) -> Rank {
         let type = UnsafeRawBufferPointer(type)
         var rank = Rank()
         for (place, range) in ranges.enumerated() {

@@ -1,7 +1,7 @@
 /// Maps URLs in a backend response back to the host and path the client used, like nginx's `proxy_redirect`.
 ///
 /// Applies to Location, Content-Location, Refresh, and cookie domains and paths.
-package struct BackwardRewrite: Sendable {
+package struct ResponseURLRewrite: Sendable {
     /// The URIs to rewrite automatically, in addition to the configured replacements.
     package enum Scope: Sendable {
         case nothing
@@ -17,7 +17,7 @@ package struct BackwardRewrite: Sendable {
     package typealias Replacement = (from: String, to: String)
 
     /// Describes how the request was rewritten on its way to the backend.
-    package struct Passage {
+    package struct RequestContext {
         /// The route's request rewrites, if any.
         package var changes: RequestChanges?
         /// The requested host and port; empty if unknown.
@@ -67,10 +67,10 @@ package struct BackwardRewrite: Sendable {
     }
 
     /// Returns the response head with its URLs rewritten, or nil if nothing changes.
-    package func head(_ head: UnsafeRawBufferPointer, of passage: Passage) -> [UInt8]? {
+    package func head(_ head: UnsafeRawBufferPointer, of passage: RequestContext) -> [UInt8]? {
         var output: [UInt8] = []
         var copied = 0
-        for line in FieldLines(head) {
+        for line in HeaderLines(head) {
             guard let value = self.value(of: line, passage) else { continue }
             output += head[copied..<line.range.lowerBound]
             output += line.name
@@ -82,7 +82,7 @@ package struct BackwardRewrite: Sendable {
         return copied == 0 ? nil : output + head[copied...]
     }
 
-    private func value(of line: FieldLines.Line, _ passage: Passage) -> [UInt8]? {
+    private func value(of line: HeaderLines.Line, _ passage: RequestContext) -> [UInt8]? {
         switch line.name.count {
         case 8 where line.isNamed("location"), 16 where line.isNamed("content-location"):
             self.location(line.value, passage)
@@ -94,16 +94,16 @@ package struct BackwardRewrite: Sendable {
 
     // MARK: URIs
 
-    private func location(_ text: UnsafeRawBufferPointer, _ passage: Passage) -> [UInt8]? {
+    private func location(_ text: UnsafeRawBufferPointer, _ passage: RequestContext) -> [UInt8]? {
         if let replaced = Self.replaceBeginning(of: text, by: self.locations) { return replaced }
         guard self.scope != .nothing else { return nil }
-        let place = URIPlace(text)
+        let place = URIReference(text)
         return passage.isMisplaced(place)
             ? self.corrected(place, passage) : passage.changes.flatMap { self.location(text, place, $0, passage) }
     }
 
     /// Rewrites a URI on the requested host to use the client's scheme and port.
-    private func corrected(_ place: URIPlace, _ passage: Passage) -> [UInt8]? {
+    private func corrected(_ place: URIReference, _ passage: RequestContext) -> [UInt8]? {
         var path = place.path.first == Octet.slash ? Array(place.path) : [Octet.slash] + place.path
         if self.scope == .all, let changes = passage.changes { path = self.path(place.path, changes) ?? path }
         guard place.isSecure, !passage.isSecure else { return Self.reference(path) }
@@ -112,9 +112,9 @@ package struct BackwardRewrite: Sendable {
 
     private func location(
         _ text: UnsafeRawBufferPointer,
-        _ place: URIPlace,
+        _ place: URIReference,
         _ changes: RequestChanges,
-        _ passage: Passage
+        _ passage: RequestContext
     ) -> [UInt8]? {
         let isBackends = !changes.host.isEmpty && place.isAt(changes.host)
         let isClients = place.authority.isEmpty ? place.path.first == Octet.slash : place.isAt(passage.host)
@@ -160,10 +160,10 @@ package struct BackwardRewrite: Sendable {
     }
 
     /// Rewrites the URL in a Refresh value such as `5; url=/there`, parsed as browsers do.
-    private func refresh(_ text: UnsafeRawBufferPointer, _ passage: Passage) -> [UInt8]? {
+    private func refresh(_ text: UnsafeRawBufferPointer, _ passage: RequestContext) -> [UInt8]? {
         guard let gap = text.firstIndex(where: { $0 == Octet.semicolon || $0 == Octet.comma }),
             let equals = text[gap...].firstIndex(of: Octet.equals),
-            ASCII.equals(LooseField.trimmed(UnsafeRawBufferPointer(rebasing: text[(gap + 1)..<equals])), "url")
+            ASCII.equals(LenientHeader.trimmed(UnsafeRawBufferPointer(rebasing: text[(gap + 1)..<equals])), "url")
         else { return nil }
         var start = equals + 1
         while start < text.count, [Octet.space, Octet.quote, UInt8(ascii: "'")].contains(text[start]) { start += 1 }
@@ -176,7 +176,7 @@ package struct BackwardRewrite: Sendable {
 
     // MARK: Cookies
 
-    private func cookie(_ text: UnsafeRawBufferPointer, _ passage: Passage) -> [UInt8]? {
+    private func cookie(_ text: UnsafeRawBufferPointer, _ passage: RequestContext) -> [UInt8]? {
         var output: [UInt8] = []
         var isChanged = false
         for (index, part) in text.split(separator: Octet.semicolon, omittingEmptySubsequences: false).enumerated() {
@@ -191,15 +191,15 @@ package struct BackwardRewrite: Sendable {
     }
 
     /// Returns the rewritten cookie attribute: empty to remove it, nil to keep it.
-    private func attribute(_ text: UnsafeRawBufferPointer, _ passage: Passage) -> [UInt8]? {
+    private func attribute(_ text: UnsafeRawBufferPointer, _ passage: RequestContext) -> [UInt8]? {
         guard let equals = text.firstIndex(of: Octet.equals) else { return nil }
-        let name = LooseField.trimmed(UnsafeRawBufferPointer(rebasing: text[..<equals]))
-        let value = LooseField.trimmed(UnsafeRawBufferPointer(rebasing: text[(equals + 1)...]))
+        let name = LenientHeader.trimmed(UnsafeRawBufferPointer(rebasing: text[..<equals]))
+        let value = LenientHeader.trimmed(UnsafeRawBufferPointer(rebasing: text[(equals + 1)...]))
         if ASCII.equals(name, "path") { return self.cookiePath(value, passage).map { Array(" Path=".utf8) + $0 } }
         return ASCII.equals(name, "domain") ? self.cookieDomain(value, passage) : nil
     }
 
-    private func cookiePath(_ value: UnsafeRawBufferPointer, _ passage: Passage) -> [UInt8]? {
+    private func cookiePath(_ value: UnsafeRawBufferPointer, _ passage: RequestContext) -> [UInt8]? {
         if let replaced = Self.replaceBeginning(of: value, by: self.cookiePaths) { return replaced }
         guard self.scope == .all, let changes = passage.changes, value.first == Octet.slash,
             var path = self.path(value, changes)
@@ -209,7 +209,7 @@ package struct BackwardRewrite: Sendable {
         return path.elementsEqual(value) ? nil : path
     }
 
-    private func cookieDomain(_ value: UnsafeRawBufferPointer, _ passage: Passage) -> [UInt8]? {
+    private func cookieDomain(_ value: UnsafeRawBufferPointer, _ passage: RequestContext) -> [UInt8]? {
         let domain = UnsafeRawBufferPointer(rebasing: value.drop { $0 == Octet.dot })
         for (from, to) in self.cookieDomains {
             let isMeant = from.withUnsafeBytes { from in
@@ -239,17 +239,17 @@ package struct BackwardRewrite: Sendable {
     }
 }
 
-extension BackwardRewrite.Passage {
+extension ResponseURLRewrite.RequestContext {
     /// Whether a URI combines the requested host with a scheme or port that is only valid for the backend.
     ///
     /// This happens when a backend is unaware of TLS termination or writes its own port. Any other port may belong to a
     /// different service on the same host.
-    fileprivate func isMisplaced(_ place: URIPlace) -> Bool {
+    fileprivate func isMisplaced(_ place: URIReference) -> Bool {
         guard !place.authority.isEmpty, !self.host.isEmpty, let port = place.port,
             self.host.withUnsafeBytes({ host in
                 ASCII.equalsIgnoringCase(
-                    BackwardRewrite.withoutPort(host),
-                    BackwardRewrite.withoutPort(place.authority)
+                    ResponseURLRewrite.withoutPort(host),
+                    ResponseURLRewrite.withoutPort(place.authority)
                 )
             })
         else { return false }
@@ -264,7 +264,7 @@ extension BackwardRewrite.Passage {
 }
 
 /// A URI reference split into scheme, authority and path.
-struct URIPlace {
+struct URIReference {
     /// The host and port; empty for a relative reference.
     let authority: UnsafeRawBufferPointer
     /// The path, query and fragment.
@@ -284,7 +284,7 @@ struct URIPlace {
     }
 
     fileprivate var port: Int? {
-        let host = BackwardRewrite.withoutPort(self.authority)
+        let host = ResponseURLRewrite.withoutPort(self.authority)
         guard host.count < self.authority.count else { return self.isSecure ? 443 : 80 }
         return Int(String(decoding: self.authority[(host.count + 1)...], as: UTF8.self))
     }

@@ -1,7 +1,7 @@
 /// Decides which responses to compress and adjusts their headers.
 package struct CompressionRules: Sendable {
     /// How to handle a response.
-    package enum Verdict {
+    package enum Action {
         case leave
         /// Replace the head and leave the body unchanged.
         case mark([UInt8])
@@ -45,13 +45,13 @@ package struct CompressionRules: Sendable {
         coding: ContentCoding?,
         hasBody: Bool,
         known: @autoclosure () -> [UInt8]
-    ) -> Verdict {
+    ) -> Action {
         // The status follows `HTTP/1.1 `.
         let status = head.dropFirst(9).prefix(3)
         if status.elementsEqual("304".utf8) { return self.renewal(head, known: known()) }
         // Byte ranges refer to the uncompressed representation.
         guard !status.elementsEqual("206".utf8), !status.elementsEqual("204".utf8) else { return .leave }
-        let fields = EncodedFields(head)
+        let fields = CompressionHeaders(head)
         guard !fields.isFixed, fields.length.map({ $0 >= self.sizeMin }) ?? true,
             let type = fields.type, self.covers(type)
         else { return .leave }
@@ -62,7 +62,7 @@ package struct CompressionRules: Sendable {
 
     /// Whether a media type is configured for compression, ignoring its parameters.
     func covers(_ value: UnsafeRawBufferPointer) -> Bool {
-        let type = LooseField.trimmed(UnsafeRawBufferPointer(rebasing: value.prefix { $0 != Octet.semicolon }))
+        let type = LenientHeader.trimmed(UnsafeRawBufferPointer(rebasing: value.prefix { $0 != Octet.semicolon }))
         func has(_ text: [UInt8], at offset: Int) -> Bool {
             let part = UnsafeRawBufferPointer(rebasing: type[offset..<(offset + text.count)])
             return text.withUnsafeBytes { ASCII.equals(part, lowercase: $0) }
@@ -76,9 +76,9 @@ package struct CompressionRules: Sendable {
     /// Handles a 304 response.
     ///
     /// Its ETag must match the client's cached copy, which has a different ETag if it was compressed.
-    private func renewal(_ head: UnsafeRawBufferPointer, known: [UInt8]) -> Verdict {
-        guard let line = FieldLines(head).first(where: { $0.isNamed("etag") }), line.value.first == Octet.quote,
-            let tag = EncodedTag.known(line.value, among: known)
+    private func renewal(_ head: UnsafeRawBufferPointer, known: [UInt8]) -> Action {
+        guard let line = HeaderLines(head).first(where: { $0.isNamed("etag") }), line.value.first == Octet.quote,
+            let tag = CompressedETag.known(line.value, among: known)
         else { return .leave }
         return .mark(
             head[..<line.range.lowerBound] + Array("ETag: ".utf8) + tag + head[(line.range.upperBound - 2)...]
@@ -87,7 +87,7 @@ package struct CompressionRules: Sendable {
 }
 
 /// The response headers that compression reads or changes.
-private struct EncodedFields {
+private struct CompressionHeaders {
     var type: UnsafeRawBufferPointer?
     /// The Content-Length, if present.
     var length: UInt64?
@@ -101,7 +101,7 @@ private struct EncodedFields {
     private var tag: UnsafeRawBufferPointer?
 
     init(_ head: UnsafeRawBufferPointer) {
-        for line in FieldLines(head) {
+        for line in HeaderLines(head) {
             // Dispatch on the first letter to skip most headers quickly.
             switch line.name.first.map(ASCII.lowered) {
             case UInt8(ascii: "c"): self.noteContent(line)
@@ -121,7 +121,7 @@ private struct EncodedFields {
         }
     }
 
-    private mutating func noteContent(_ line: FieldLines.Line) {
+    private mutating func noteContent(_ line: HeaderLines.Line) {
         if line.isNamed("content-type") {
             self.type = line.value
         } else if line.isNamed("content-length") {
@@ -137,7 +137,7 @@ private struct EncodedFields {
     }
 
     private static func list(_ value: UnsafeRawBufferPointer, has names: [StaticString]) -> Bool {
-        QualityList(value).contains { member in names.contains { ASCII.equals(member.name, $0) } }
+        QualityValueList(value).contains { member in names.contains { ASCII.equals(member.name, $0) } }
     }
 
     /// Returns the head of the compressed response.
@@ -152,7 +152,7 @@ private struct EncodedFields {
         if let tag = self.tag {
             // A weak ETag is valid for both representations.
             output += UnsafeRawBufferPointer("ETag: ")
-            if tag.first == Octet.quote { output += EncodedTag.make(of: tag, in: coding) } else { output += tag }
+            if tag.first == Octet.quote { output += CompressedETag.make(of: tag, in: coding) } else { output += tag }
             output += UnsafeRawBufferPointer("\r\n")
         }
         output += UnsafeRawBufferPointer(rebasing: head[copied..<(head.count - 2)])

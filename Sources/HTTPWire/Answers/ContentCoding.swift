@@ -35,7 +35,7 @@ package enum ContentCoding: UInt8, Sendable, CaseIterable {
     private func quality(in accept: UnsafeRawBufferPointer) -> Int {
         var named: Int?
         var (others, plain) = (0, 0)
-        for member in QualityList(accept) {
+        for member in QualityValueList(accept) {
             if self.isNamed(member.name) {
                 named = max(named ?? 0, member.quality)
             } else if ASCII.equals(member.name, "*") {

@@ -2,7 +2,7 @@
 ///
 /// A compressed response is a different representation and needs its own ETag (RFC 9110 section 8.8.3.3). The suffix is
 /// stripped from requests: many backends compare ETags as strings, and a weak ETag would never satisfy If-Match.
-package enum EncodedTag {
+package enum CompressedETag {
     /// The suffix for each coding, including the closing quote.
     private static let endings = ContentCoding.allCases.map { Array("~\($0.name)\"".utf8) }
 
@@ -16,8 +16,8 @@ package enum EncodedTag {
         var output: [UInt8] = []
         var copied = 0
         // With Range, a match would make the client append uncompressed bytes to compressed ones.
-        let hasRange = FieldLines(head).contains { $0.isNamed("range") }
-        for line in FieldLines(head) {
+        let hasRange = HeaderLines(head).contains { $0.isNamed("range") }
+        for line in HeaderLines(head) {
             guard line.isNamed("if-none-match") || (line.isNamed("if-match") && !hasRange),
                 let tags = self.originals(of: line.value)
             else { continue }
@@ -50,7 +50,7 @@ package enum EncodedTag {
     /// Returns nil if the list contains `tag` itself.
     static func known(_ tag: UnsafeRawBufferPointer, among list: [UInt8]) -> [UInt8]? {
         let members = list.split(separator: Octet.comma).map { member in
-            member.withUnsafeBytes { Array(LooseField.trimmed($0)) }
+            member.withUnsafeBytes { Array(LenientHeader.trimmed($0)) }
         }
         guard !members.contains(Array(tag)) else { return nil }
         let names = ContentCoding.allCases.map { self.make(of: tag, in: $0) }

@@ -1,5 +1,5 @@
 /// Iterates over the header lines of a head that was generated locally or has already been validated.
-package struct FieldLines: Sequence, IteratorProtocol {
+package struct HeaderLines: Sequence, IteratorProtocol {
     package struct Line {
         /// The line's range in the head, including CRLF.
         package let range: Range<Int>
@@ -17,12 +17,12 @@ package struct FieldLines: Sequence, IteratorProtocol {
     /// Creates an iterator over `head`, skipping its start line.
     package init(_ head: UnsafeRawBufferPointer) {
         self.head = head
-        self.position = Swift.min(FieldText.first(Octet.lineFeed, in: head, from: 0) + 1, head.count)
+        self.position = Swift.min(HeaderSyntax.first(Octet.lineFeed, in: head, from: 0) + 1, head.count)
     }
 
     /// Returns the next header, or nil at the empty line.
     package mutating func next() -> Line? {
-        let end = FieldText.first(Octet.lineFeed, in: self.head, from: self.position)
+        let end = HeaderSyntax.first(Octet.lineFeed, in: self.head, from: self.position)
         guard end < self.head.count else { return nil }
         let line = self.head[self.position..<end]
         guard let colon = line.firstIndex(of: Octet.colon) else { return nil }
@@ -31,7 +31,7 @@ package struct FieldLines: Sequence, IteratorProtocol {
         return Line(
             range: range,
             name: UnsafeRawBufferPointer(rebasing: line[..<colon]),
-            value: LooseField.trimmed(UnsafeRawBufferPointer(rebasing: line[(colon + 1)...]))
+            value: LenientHeader.trimmed(UnsafeRawBufferPointer(rebasing: line[(colon + 1)...]))
         )
     }
 

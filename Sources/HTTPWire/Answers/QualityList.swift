@@ -1,5 +1,5 @@
 /// Parses a list with q-values, such as Accept or Accept-Encoding (RFC 9110 section 12.4.2).
-struct QualityList: Sequence, IteratorProtocol {
+struct QualityValueList: Sequence, IteratorProtocol {
     /// A member without its parameters.
     struct Member {
         let name: UnsafeRawBufferPointer
@@ -16,7 +16,7 @@ struct QualityList: Sequence, IteratorProtocol {
             let member = UnsafeRawBufferPointer(rebasing: self.rest[..<self.memberEnd])
             self.rest = UnsafeRawBufferPointer(rebasing: self.rest.dropFirst(member.count + 1))
             let parts = member.split(separator: Octet.semicolon, omittingEmptySubsequences: false)
-            let name = LooseField.trimmed(UnsafeRawBufferPointer(rebasing: parts[0]))
+            let name = LenientHeader.trimmed(UnsafeRawBufferPointer(rebasing: parts[0]))
             guard !name.isEmpty else { continue }
             let qualities = parts.dropFirst().compactMap { Self.quality(UnsafeRawBufferPointer(rebasing: $0)) }
             return Member(name: name, quality: qualities.first ?? 1_000)
@@ -38,7 +38,7 @@ struct QualityList: Sequence, IteratorProtocol {
     ///
     /// Returns 0 if it is malformed and nil for any other parameter.
     private static func quality(_ parameter: UnsafeRawBufferPointer) -> Int? {
-        let text = LooseField.trimmed(parameter)
+        let text = LenientHeader.trimmed(parameter)
         guard text.count >= 2, ASCII.lowered(text[0]) == UInt8(ascii: "q"), text[1] == Octet.equals else { return nil }
         let digits = text.dropFirst(2).filter { $0 != Octet.dot }
         let hasDot = text.count > 3 ? text[3] == Octet.dot : true

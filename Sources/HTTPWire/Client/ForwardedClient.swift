@@ -1,5 +1,5 @@
 /// Determines the real client from the forwarding headers of trusted proxies.
-package enum ForwardedClient {
+package enum ForwardedClientResolver {
     /// The maximum number of proxy hops to follow.
     ///
     /// Real chains are under a tenth of this.
@@ -70,14 +70,14 @@ package enum ForwardedClient {
         peer: RequestClient,
         trusted: AddressSet,
         element: ForwardedElement?
-    ) -> ProxyHeader.Place? {
+    ) -> ProxyProtocolHeader.AddressAndPort? {
         if peer.trust.contains(.realIP), let value = parser.firstValue(of: .xRealIP, in: bytes),
-            let place = ForwardedNode.place(value)
+            let place = ForwardedAddress.place(value)
         {
             return place
         }
         guard parser.has(.xForwardedFor) else { return element?.place }
-        var walk = Walk(trusted: trusted)
+        var walk = ProxyChainWalker(trusted: trusted)
         for index in stride(from: parser.fieldCount - 1, through: 0, by: -1)
         where parser.field(index).known == .xForwardedFor {
             if !walk.follow(parser.field(index).value.slice(of: bytes)) { break }
@@ -91,10 +91,10 @@ package enum ForwardedClient {
         in bytes: UnsafeRawBufferPointer,
         trusted: AddressSet
     ) -> ForwardedElement? {
-        let others = KnownFieldSet(.xForwardedFor, .xForwardedProto, .xForwardedHost)
+        let others = KnownHeaderSet(.xForwardedFor, .xForwardedProto, .xForwardedHost)
         guard !(0..<parser.fieldCount).contains(where: { others.contains(parser.field($0).known) }) else { return nil }
         var found: ForwardedElement?
-        var walk = Walk(trusted: trusted)
+        var walk = ProxyChainWalker(trusted: trusted)
         for index in stride(from: parser.fieldCount - 1, through: 0, by: -1)
         where parser.field(index).known == .forwarded {
             for element in ForwardedElement.all(of: parser.field(index).value.slice(of: bytes)).reversed() {
@@ -110,13 +110,13 @@ package enum ForwardedClient {
 
     private static func firstItem(_ list: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
         // Proxies append to such a list, so its first item is the client's.
-        ForwardedNode.trimmed(UnsafeRawBufferPointer(rebasing: list.prefix { $0 != Octet.comma }))
+        ForwardedAddress.trimmed(UnsafeRawBufferPointer(rebasing: list.prefix { $0 != Octet.comma }))
     }
 
     /// Follows the addresses of proxies back to the client.
-    private struct Walk {
+    private struct ProxyChainWalker {
         let trusted: AddressSet
-        var place: ProxyHeader.Place?
+        var place: ProxyProtocolHeader.AddressAndPort?
         var hops = 0
 
         /// Walks an address list right to left.
@@ -127,7 +127,7 @@ package enum ForwardedClient {
             while true {
                 var start = end
                 while start > 0, value[start - 1] != Octet.comma { start -= 1 }
-                guard step(ForwardedNode.place(UnsafeRawBufferPointer(rebasing: value[start..<end]))) else {
+                guard step(ForwardedAddress.place(UnsafeRawBufferPointer(rebasing: value[start..<end]))) else {
                     return false
                 }
                 if start == 0 { return true }
@@ -135,9 +135,9 @@ package enum ForwardedClient {
             }
         }
 
-        mutating func step(_ next: ProxyHeader.Place?) -> Bool {
+        mutating func step(_ next: ProxyProtocolHeader.AddressAndPort?) -> Bool {
             hops += 1
-            guard hops <= ForwardedClient.hopsMax, let next else { return false }
+            guard hops <= ForwardedClientResolver.hopsMax, let next else { return false }
             place = next
             return trusted.contains(next.address)
         }
@@ -146,10 +146,10 @@ package enum ForwardedClient {
 
 extension HeadParser {
     /// Whether the last parsed request has this header.
-    package func has(_ known: KnownField) -> Bool { (0..<fieldCount).contains { field($0).known == known } }
+    package func has(_ known: KnownHeader) -> Bool { (0..<fieldCount).contains { field($0).known == known } }
 
     /// The first value of this header in the last parsed request, if any.
-    func firstValue(of known: KnownField, in bytes: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer? {
+    func firstValue(of known: KnownHeader, in bytes: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer? {
         for index in 0..<fieldCount where field(index).known == known { return field(index).value.slice(of: bytes) }
         return nil
     }

@@ -1,7 +1,7 @@
 /// One element of the `Forwarded` header, describing one proxy hop (RFC 7239, section 4).
 struct ForwardedElement {
     /// The `for` parameter, if it is an IP address.
-    var place: ProxyHeader.Place?
+    var place: ProxyProtocolHeader.AddressAndPort?
     /// The `proto` parameter.
     var scheme: UnsafeRawBufferPointer?
     /// The `host` parameter.
@@ -39,14 +39,14 @@ struct ForwardedElement {
 
     /// Stores the value of a pair `name=value`, which may be in quotes.
     private mutating func take(_ pair: UnsafeRawBufferPointer) {
-        let pair = ForwardedNode.trimmed(pair)
+        let pair = ForwardedAddress.trimmed(pair)
         guard let equals = pair.firstIndex(of: Octet.equals) else { return }
         let name = UnsafeRawBufferPointer(rebasing: pair[..<equals])
         var text = pair[(equals + 1)...]
         if text.count >= 2, text.first == Octet.quote, text.last == Octet.quote { text = text.dropFirst().dropLast() }
         let value = UnsafeRawBufferPointer(rebasing: text)
         if ASCII.equals(name, "for") {
-            place = ForwardedNode.place(value) ?? place
+            place = ForwardedAddress.place(value) ?? place
         } else if ASCII.equals(name, "proto") {
             scheme = value
         } else if ASCII.equals(name, "host") {

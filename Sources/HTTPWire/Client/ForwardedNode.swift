@@ -1,10 +1,10 @@
 import Base
 
 /// Parses the addresses in `X-Forwarded-For` and `Forwarded: for=` (RFC 7239, section 6).
-enum ForwardedNode {
+enum ForwardedAddress {
     /// The address and port of `192.0.2.1`, `192.0.2.1:80`, `2001:db8::1`, `[2001:db8::1]` or `[2001:db8::1]:80`, with white
     /// space around it; nil for anything else.
-    static func place(_ text: UnsafeRawBufferPointer) -> ProxyHeader.Place? {
+    static func place(_ text: UnsafeRawBufferPointer) -> ProxyProtocolHeader.AddressAndPort? {
         let text = trimmed(text)
         guard let first = text.first else { return nil }
         var address = text[...]
@@ -24,7 +24,7 @@ enum ForwardedNode {
             return nil
         }
         let port = rest.dropFirst().reduce(0) { $0 * 10 + Int($1 - Octet.zero) }
-        return ProxyHeader.Place(found, port: UInt16(exactly: port) ?? 0)
+        return ProxyProtocolHeader.AddressAndPort(found, port: UInt16(exactly: port) ?? 0)
     }
 
     private static func isPort(_ text: Slice<UnsafeRawBufferPointer>) -> Bool {

@@ -3,7 +3,7 @@ extension HeadParser {
     /// The headers not copied from a trusted proxy's request: hop-by-hop, regenerated, or possibly spoofed by its
     /// client.
     @inline(never)
-    func trustedDropped(_ rewrite: RequestRewrite) -> KnownFieldSet {
+    func trustedDropped(_ rewrite: RequestRewrite) -> KnownHeaderSet {
         var fields = Self.hopByHop
         fields.insert(.xForwardedFor)
         fields.insert(.forwarded)
@@ -42,7 +42,7 @@ extension HeadParser {
     ///
     /// Returns whether any were written.
     func writeValues(
-        of known: KnownField,
+        of known: KnownHeader,
         _ writer: inout ByteWriter,
         _ base: UnsafeRawPointer,
         _ rewrite: RequestRewrite,
@@ -61,5 +61,5 @@ extension HeadParser {
         return !isFirst
     }
 
-    private func firstIndex(of known: KnownField) -> Int? { (0..<fieldCount).first { field($0).known == known } }
+    private func firstIndex(of known: KnownHeader) -> Int? { (0..<fieldCount).first { field($0).known == known } }
 }

@@ -1,10 +1,10 @@
 import Base
 
 /// Version 2: the signature, version and command, family and protocol, a length, addresses, and then values (TLVs).
-extension ProxyHeader {
+extension ProxyProtocolHeader {
     private static let fixedLength = 16
 
-    static func parseBinary(_ bytes: UnsafeRawBufferPointer) -> Outcome {
+    static func parseBinary(_ bytes: UnsafeRawBufferPointer) -> ParseResult {
         guard bytes.prefix(signature.count).elementsEqual(signature.prefix(bytes.count)) else {
             return .failed(.noHeader)
         }
@@ -19,9 +19,9 @@ extension ProxyHeader {
             guard length - fixedLength >= addressesLength(family) else { return .failed(.tooShort) }
         }
         guard bytes.count >= length else { return .incomplete }
-        guard !isLocal else { return .complete(ProxyHeader(route: nil), length: length) }
+        guard !isLocal else { return .complete(ProxyProtocolHeader(route: nil), length: length) }
         let isTCP = bytes[13] == 0x11 || bytes[13] == 0x21
-        var header = ProxyHeader(route: isTCP ? route(bytes, addressLength: family == 1 ? 4 : 16) : nil)
+        var header = ProxyProtocolHeader(route: isTCP ? route(bytes, addressLength: family == 1 ? 4 : 16) : nil)
         header.readValues(UnsafeRawBufferPointer(rebasing: bytes[(fixedLength + addressesLength(family))..<length]))
         return .complete(header, length: length)
     }
@@ -78,8 +78,8 @@ extension ProxyHeader {
             let destination = IPAddress(bytes: part(addressLength, addressLength))
         else { return nil }
         return AddressPair(
-            source: Place(source, port: port(2 * addressLength)),
-            destination: Place(destination, port: port(2 * addressLength + 2))
+            source: AddressAndPort(source, port: port(2 * addressLength)),
+            destination: AddressAndPort(destination, port: port(2 * addressLength + 2))
         )
     }
 }

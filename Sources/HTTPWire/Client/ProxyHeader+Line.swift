@@ -1,10 +1,10 @@
 import Base
 
 /// Version 1: `PROXY TCP4 192.0.2.1 192.0.2.2 1000 80` and CRLF, one space between two words, 107 bytes at most.
-extension ProxyHeader {
+extension ProxyProtocolHeader {
     private static let lineMax = 107
 
-    static func parseLine(_ bytes: UnsafeRawBufferPointer) -> Outcome {
+    static func parseLine(_ bytes: UnsafeRawBufferPointer) -> ParseResult {
         let start = Array("PROXY ".utf8)
         guard bytes.prefix(start.count).elementsEqual(start.prefix(bytes.count)) else { return .failed(.noHeader) }
         let unknown = Array("PROXY UNKNOWN".utf8)
@@ -26,24 +26,24 @@ extension ProxyHeader {
     }
 
     /// Ignores everything from UNKNOWN up to the first CRLF.
-    private static func parseUnknown(_ bytes: UnsafeRawBufferPointer, from start: Int) -> Outcome {
+    private static func parseUnknown(_ bytes: UnsafeRawBufferPointer, from start: Int) -> ParseResult {
         for end in (start + 1)..<max(start + 1, min(bytes.count, lineMax))
         where bytes[end] == Octet.lineFeed && bytes[end - 1] == Octet.carriageReturn {
-            return .complete(ProxyHeader(route: nil), length: end + 1)
+            return .complete(ProxyProtocolHeader(route: nil), length: end + 1)
         }
         return bytes.count >= lineMax ? .failed(.tooLong) : .incomplete
     }
 
-    private static func header(of words: [Slice<UnsafeRawBufferPointer>]) -> ProxyHeader? {
+    private static func header(of words: [Slice<UnsafeRawBufferPointer>]) -> ProxyProtocolHeader? {
         let isV4 = words[0].elementsEqual("TCP4".utf8)
         guard words.count == 5, isV4 || words[0].elementsEqual("TCP6".utf8),
             let source = address(words[1], isV4: isV4), let destination = address(words[2], isV4: isV4),
             let sourcePort = port(words[3]), let destinationPort = port(words[4])
         else { return nil }
-        return ProxyHeader(
+        return ProxyProtocolHeader(
             route: AddressPair(
-                source: Place(source, port: sourcePort),
-                destination: Place(destination, port: destinationPort)
+                source: AddressAndPort(source, port: sourcePort),
+                destination: AddressAndPort(destination, port: destinationPort)
             )
         )
     }

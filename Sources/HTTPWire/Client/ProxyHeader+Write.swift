@@ -1,6 +1,6 @@
 import Base
 
-extension ProxyHeader {
+extension ProxyProtocolHeader {
     /// Serializes the header, which precedes all client data.
     ///
     /// Mixed address families are both written as IPv6. Without addresses, version 1 writes UNKNOWN and version 2
@@ -17,7 +17,7 @@ extension ProxyHeader {
     /// Version 1 includes the connection's `addresses`, because some servers reject UNKNOWN.
     package static func local(_ version: Version, own: AddressPair? = nil) -> [UInt8] {
         switch version {
-        case .v1: ProxyHeader(route: own).bytes(.v1)
+        case .v1: ProxyProtocolHeader(route: own).bytes(.v1)
         case .v2: signature + [0x20, 0x00, 0x00, 0x00]
         }
     }

@@ -3,8 +3,8 @@ package import Base
 /// A PROXY protocol header (HAProxy's specification, versions 1 and 2).
 ///
 /// A downstream load balancer sends it before any client data to convey the client's address.
-package struct ProxyHeader: Equatable, Sendable {
-    package struct Place: Equatable, Sendable, BitwiseCopyable {
+package struct ProxyProtocolHeader: Equatable, Sendable {
+    package struct AddressAndPort: Equatable, Sendable, BitwiseCopyable {
         package var address: IPAddress
         /// The port, or 0 if unknown.
         package var port: UInt16
@@ -22,10 +22,10 @@ package struct ProxyHeader: Equatable, Sendable {
 
     /// The source and destination of the client's connection.
     package struct AddressPair: Equatable, Sendable, BitwiseCopyable {
-        package var source: Place
-        package var destination: Place
+        package var source: AddressAndPort
+        package var destination: AddressAndPort
 
-        package init(source: Place, destination: Place) {
+        package init(source: AddressAndPort, destination: AddressAndPort) {
             self.source = source
             self.destination = destination
         }
@@ -47,7 +47,7 @@ package struct ProxyHeader: Equatable, Sendable {
     }
 
     /// The reason a PROXY header is invalid.
-    package enum Fault: Error, Sendable, CaseIterable {
+    package enum ParseError: Error, Sendable, CaseIterable {
         /// The input starts with neither version's signature.
         case noHeader
         /// The version 1 line is malformed.
@@ -60,22 +60,22 @@ package struct ProxyHeader: Equatable, Sendable {
         case tooLong
     }
 
-    package enum Outcome: Equatable, Sendable {
+    package enum ParseResult: Equatable, Sendable {
         /// The input is valid so far, but more bytes are needed.
         case incomplete
         /// A complete header of `length` bytes.
         ///
         /// Client data follows it.
-        case complete(ProxyHeader, length: Int)
+        case complete(ProxyProtocolHeader, length: Int)
         /// The input is not a valid header.
-        case failed(Fault)
+        case failed(ParseError)
     }
 
     /// The maximum header size, bounded by version 2's length field.
     package static let lengthMax = 16 + 65_535
 
     /// Reads a header at the start of `bytes`; call it again with the same bytes and more after `.incomplete`.
-    package static func parse(_ bytes: UnsafeRawBufferPointer) -> Outcome {
+    package static func parse(_ bytes: UnsafeRawBufferPointer) -> ParseResult {
         guard let first = bytes.first else { return .incomplete }
         return first == signature[0] ? parseBinary(bytes) : parseLine(bytes)
     }

@@ -17,7 +17,7 @@ package struct RequestClient: Equatable, Sendable, BitwiseCopyable {
     /// It may differ from the port in Host.
     package var forwardedPort: UInt16 = 0
     /// The forwarding headers trusted in this client's requests.
-    package var trust = FieldTrust()
+    package var trust = TrustedForwardingHeaders()
 
     package init(address: IPAddress? = nil, port: UInt16 = 0, isSecure: Bool = false) {
         self.address = address
@@ -35,8 +35,8 @@ package struct RequestClient: Equatable, Sendable, BitwiseCopyable {
     /// Whether a request header is trusted.
     ///
     /// Always true for headers other than forwarding headers.
-    package func believes(_ field: KnownField) -> Bool {
-        guard KnownFieldSet.ofClients.contains(field) else { return true }
+    package func believes(_ field: KnownHeader) -> Bool {
+        guard KnownHeaderSet.ofClients.contains(field) else { return true }
         return switch field {
         case .xForwardedUnderscored: false
         case .xForwardedPort: trust.contains(.port)
@@ -49,7 +49,7 @@ package struct RequestClient: Equatable, Sendable, BitwiseCopyable {
 }
 
 /// The set of forwarding headers accepted from a trusted proxy.
-package struct FieldTrust: OptionSet, Sendable, BitwiseCopyable {
+package struct TrustedForwardingHeaders: OptionSet, Sendable, BitwiseCopyable {
     package let rawValue: UInt8
 
     package init(rawValue: UInt8) { self.rawValue = rawValue }

@@ -45,7 +45,7 @@ extension HeadParser {
                 isEmpty = false
                 if isMeant, case .untag = edit {
                     writer.write(pair.beforeValue)
-                    SessionTag.withoutTag(pair.value) { writer.write($0) }
+                    StickyCookieTag.withoutTag(pair.value) { writer.write($0) }
                 } else {
                     writer.write(pair.text)
                 }

@@ -3,7 +3,7 @@ import Base
 /// A prefix on an application's cookie value that identifies the backend of a sticky session.
 ///
 /// The format is `apus1.`, a 16-character base64url backend token, and `~`.
-package enum SessionTag {
+package enum StickyCookieTag {
     package static let length = 23
     private static let prefix = Array("apus1.".utf8)
     private static let end = UInt8(ascii: "~")
@@ -74,7 +74,7 @@ package enum SessionTag {
         // Like browsers, allow whitespace around the name and value (RFC 6265, section 5.2).
         let pair = UnsafeRawBufferPointer(rebasing: line[fieldLength...].prefix { $0 != Octet.semicolon })
         guard let equals = pair.firstIndex(of: Octet.equals),
-            LooseField.trimmed(UnsafeRawBufferPointer(rebasing: pair[..<equals])).elementsEqual(name)
+            LenientHeader.trimmed(UnsafeRawBufferPointer(rebasing: pair[..<equals])).elementsEqual(name)
         else { return nil }
         var place = equals + 1
         while place < pair.count, ByteClass.isBlank(pair[place]) { place += 1 }

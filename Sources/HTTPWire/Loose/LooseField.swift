@@ -1,5 +1,5 @@
 /// A leniently parsed header line from a backend.
-struct LooseField {
+struct LenientHeader {
     let name: UnsafeRawBufferPointer
     /// The value without the whitespace and control characters around it.
     let value: UnsafeRawBufferPointer

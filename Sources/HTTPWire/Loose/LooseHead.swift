@@ -2,17 +2,17 @@
 ///
 /// Unambiguous lines are repaired and meaningless ones dropped. If other parsers might disagree on the response's
 /// length, `Connection: close` is added so that trailing bytes are never read as the next response.
-struct LooseHead {
+struct LenientHeadParser {
     enum Outcome {
         /// More bytes are needed.
         case incomplete
         /// A whole head of `length` bytes.
         case complete(length: Int)
-        case failed(HeadError)
+        case failed(HeadParseError)
     }
 
     /// The maximum number of Connection options kept.
-    private static let optionsMax = FieldFacts.connectionOptionsMax
+    private static let optionsMax = HeaderSummary.connectionOptionsMax
 
     /// The repaired head; valid after `.complete`.
     private(set) var text: [UInt8] = []
@@ -25,7 +25,7 @@ struct LooseHead {
     mutating func read(_ bytes: UnsafeRawBufferPointer, limits: HeadLimits) -> Outcome {
         let available = UnsafeRawBufferPointer(rebasing: bytes.prefix(limits.headerSize))
         let incomplete: Outcome = bytes.count >= limits.headerSize ? .failed(.headTooLarge) : .incomplete
-        var lines = LooseLines(available)
+        var lines = LenientLineReader(available)
         if lines.skipEmpty() { isCertain = false }
         guard let firstLine = lines.next(mayGoOn: false) else {
             let begun = available[lines.position...]
@@ -41,7 +41,7 @@ struct LooseHead {
             }
             fieldCount += 1
             guard fieldCount <= limits.headerFields else { return .failed(.tooManyFields) }
-            if let field = LooseField(line) {
+            if let field = LenientHeader(line) {
                 guard add(field, of: line) else { return .failed(.transferCodingUnsupported) }
             } else {
                 isCertain = false
@@ -53,8 +53,8 @@ struct LooseHead {
     /// Adds a header.
     ///
     /// Returns false for an unsupported transfer coding.
-    private mutating func add(_ field: LooseField, of line: UnsafeRawBufferPointer) -> Bool {
-        switch KnownField(field.name) {
+    private mutating func add(_ field: LenientHeader, of line: UnsafeRawBufferPointer) -> Bool {
+        switch KnownHeader(field.name) {
         case .contentLength:
             if !field.isExact(line) { isCertain = false }
             field.write(to: &lengths)
@@ -74,7 +74,7 @@ struct LooseHead {
     /// Ignores `identity` (RFC 2616, section 3.6) and treats repeated `chunked` as one.
     private mutating func addCodings(_ value: UnsafeRawBufferPointer) -> Bool {
         for member in Self.members(of: value) {
-            let name = LooseField.trimmed(UnsafeRawBufferPointer(rebasing: member.prefix { $0 != Octet.semicolon }))
+            let name = LenientHeader.trimmed(UnsafeRawBufferPointer(rebasing: member.prefix { $0 != Octet.semicolon }))
             if ASCII.equals(name, "chunked") {
                 isChunked = true
             } else {
@@ -86,7 +86,7 @@ struct LooseHead {
 
     /// The non-empty members of a comma-separated list.
     private static func members(of list: UnsafeRawBufferPointer) -> [UnsafeRawBufferPointer] {
-        list.split(separator: Octet.comma).map { LooseField.trimmed(UnsafeRawBufferPointer(rebasing: $0)) }
+        list.split(separator: Octet.comma).map { LenientHeader.trimmed(UnsafeRawBufferPointer(rebasing: $0)) }
             .filter { !$0.isEmpty }
     }
 
@@ -94,7 +94,7 @@ struct LooseHead {
         if isChunked, status.isHTTP10 || !lengths.isEmpty { isCertain = false }
         var head = Array((status.isHTTP10 && !isChunked ? "HTTP/1.0 " : "HTTP/1.1 ").utf8) + status.code
         head.append(Octet.space)
-        LooseField.writeText(status.reason, to: &head)
+        LenientHeader.writeText(status.reason, to: &head)
         head += [Octet.carriageReturn, Octet.lineFeed]
         head += text
         head += isChunked ? Array("Transfer-Encoding: chunked\r\n".utf8) : lengths
@@ -141,8 +141,8 @@ extension HeadParser {
         _ bytes: UnsafeRawBufferPointer,
         limits: HeadLimits,
         requestMethod: Method
-    ) -> (outcome: HeadOutcome, head: [UInt8]) {
-        var loose = LooseHead()
+    ) -> (outcome: HeadParseResult, head: [UInt8]) {
+        var loose = LenientHeadParser()
         switch loose.read(bytes, limits: limits) {
         case .incomplete: return (.incomplete, [])
         case .failed(let error): return (.failed(error), [])
@@ -160,7 +160,7 @@ extension HeadParser {
         _ bytes: UnsafeRawBufferPointer,
         limits: HeadLimits,
         requestMethod: Method
-    ) -> HeadOutcome {
+    ) -> HeadParseResult {
         let outcome = parseResponse(bytes, limits: limits, requestMethod: requestMethod)
         guard case .failed = outcome else { return outcome }
         return parseLooseResponse(bytes, limits: limits, requestMethod: requestMethod).outcome

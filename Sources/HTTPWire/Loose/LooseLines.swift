@@ -1,6 +1,6 @@
 /// Splits a backend's head or trailers into lines, accepting bare LF and folded lines (obs-fold, RFC 9112, section
 /// 5.2).
-struct LooseLines {
+struct LenientLineReader {
     private let bytes: UnsafeRawBufferPointer
     /// Where the next line begins.
     private(set) var position = 0

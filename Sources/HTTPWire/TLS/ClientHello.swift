@@ -7,7 +7,7 @@ package struct ClientHello: Equatable, Sendable {
     /// The offered ALPN protocols, in the client's order (RFC 7301).
     package var protocols: [String]
     /// The key types for which the client supports a signature algorithm.
-    package var keyKinds = KeyKinds.all
+    package var keyKinds = CertificateKeyTypes.all
     /// Whether the client offers TLS 1.3.
     package var speaksTLS13 = false
 
@@ -62,7 +62,7 @@ package struct ClientHello: Equatable, Sendable {
                 break
             }
         }
-        keyKinds = KeyKinds(algorithms: algorithms, suites: suites, speaksTLS13: speaksTLS13)
+        keyKinds = CertificateKeyTypes(algorithms: algorithms, suites: suites, speaksTLS13: speaksTLS13)
     }
 
     /// Parses the SNI extension, which must hold exactly one name; nil if malformed.

@@ -1,7 +1,7 @@
 /// A set of certificate key types.
 ///
 /// A TLS client may support only some of them.
-package struct KeyKinds: OptionSet, Sendable, Hashable {
+package struct CertificateKeyTypes: OptionSet, Sendable, Hashable {
     package let rawValue: UInt8
 
     package init(rawValue: UInt8) { self.rawValue = rawValue }

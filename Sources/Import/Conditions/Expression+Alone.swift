@@ -1,6 +1,6 @@
 import ApusConfiguration
 
-extension Expression {
+extension ConditionExpression {
     /// The expression without terms that are always true.
     ///
     /// Terms that depend on the listener are kept.

@@ -3,7 +3,7 @@ import ApusConfiguration
 /// A path rewrite that applies to some requests.
 ///
 /// The source's later conditions test the rewritten path, whereas Apus routes match the original path.
-struct MovedPath {
+struct RewrittenPath {
     /// How the path is rewritten.
     enum Kind: Equatable {
         /// Replaced with a constant path.
@@ -37,13 +37,13 @@ struct MovedPath {
     }
 
     /// The condition, on the original path, under which the rewrite applies.
-    var when: Expression
+    var when: ConditionExpression
     var kind: Kind
     /// The preceding rewrite, if any.
     var earlier: [Self] = []
 
     /// Whether a condition on the rewritten path can be translated into one on the original path.
-    func canFollow(_ expression: Expression) -> Bool {
+    func canFollow(_ expression: ConditionExpression) -> Bool {
         switch expression {
         case .condition(let condition):
             condition.subject != .path
@@ -58,7 +58,7 @@ struct MovedPath {
     }
 
     /// Whether all conditions of a step can be translated.
-    func canFollow(_ step: Step) -> Bool {
+    func canFollow(_ step: RoutingStep) -> Bool {
         switch step {
         case .route(let when, _): canFollow(when)
         case .group(let when, let inner): canFollow(when) && inner.allSatisfy(canFollow)
@@ -68,11 +68,11 @@ struct MovedPath {
     /// Translates the expression to test the original path.
     ///
     /// Untranslatable conditions are left unchanged.
-    func seen(in expression: Expression) -> Expression {
+    func seen(in expression: ConditionExpression) -> ConditionExpression {
         switch expression {
         case .condition(let condition) where condition.subject == .path && canFollow(expression):
-            let plain = Expression.condition(.path, condition.patterns)
-            let asked = Expression.any(condition.patterns.compactMap(asked)).resolved(.init())
+            let plain = ConditionExpression.condition(.path, condition.patterns)
+            let asked = ConditionExpression.any(condition.patterns.compactMap(asked)).resolved(.init())
             guard asked != plain else { return seenEarlier(expression) }
             // Most conditions do not overlap the rewritten paths, so they need no negated term.
             let isApart = condition.patterns.allSatisfy(isApart)
@@ -87,17 +87,17 @@ struct MovedPath {
     }
 
     /// Translates all conditions of a step to test the original path.
-    func seen(in step: Step) -> Step {
+    func seen(in step: RoutingStep) -> RoutingStep {
         switch step {
         case .route(let when, let route): .route(seen(in: when), route)
         case .group(let when, let inner): .group(seen(in: when), inner.map(seen))
         }
     }
 
-    private func seenEarlier(_ expression: Expression) -> Expression { earlier.reduce(expression) { $1.seen(in: $0) } }
+    private func seenEarlier(_ expression: ConditionExpression) -> ConditionExpression { earlier.reduce(expression) { $1.seen(in: $0) } }
 
     /// The original paths that match the pattern after this rewrite, or nil if unknown.
-    private func asked(for pattern: Pattern) -> Expression? {
+    private func asked(for pattern: Pattern) -> ConditionExpression? {
         switch kind {
         case .fixed(let path):
             return .constant(pattern.matches(path) == true)
@@ -122,25 +122,25 @@ struct MovedPath {
     }
 }
 
-extension WrittenRoute {
+extension ImportedRoute {
     /// The route's path rewrite, or nil if backends receive the original path.
-    var newPath: MovedPath.Kind? {
-        if let path = settings["rewrite.path"]?.text { return MovedPath.Kind(template: path) }
+    var newPath: RewrittenPath.Kind? {
+        if let path = settings["rewrite.path"]?.text { return RewrittenPath.Kind(template: path) }
         guard let new = settings["rewrite.path_prefix"]?.text else { return nil }
         return meaning.prefix.map { .prefix(old: $0.asFolder, new: new.asFolder) } ?? .other
     }
 
     /// Combines consecutive path rewrites, if a single rewrite can express them.
-    mutating func join(_ changes: [MovedPath.Kind]) {
+    mutating func join(_ changes: [RewrittenPath.Kind]) {
         guard changes.count > 1 else { return }
         switch changes.dropFirst().reduce(changes[0], { $0.followed(by: $1) }) {
         case .fixed(let path):
             (settings["rewrite.path"], settings["rewrite.path_prefix"]) = (.text(path), nil)
-            meaning = PathMeaning()
+            meaning = PathCaptures()
         case .prefix(let old, let new):
             settings["rewrite.path"] = nil
-            settings["rewrite.path_prefix"] = .text(Matcher.withoutFinalSlash(new))
-            meaning = PathMeaning(prefix: old)
+            settings["rewrite.path_prefix"] = .text(MatchBuilder.withoutFinalSlash(new))
+            meaning = PathCaptures(prefix: old)
         case .other: break
         }
     }

@@ -1,8 +1,8 @@
 import ApusConfiguration
 
 /// A regex path rewrite, reduced to the simplest equivalent in Apus.
-struct PathChange {
-    var condition: Expression
+struct SimplifiedRewrite {
+    var condition: ConditionExpression
     var target: String
     /// The new prefix, if only a prefix is replaced.
     var prefix: String?
@@ -26,7 +26,7 @@ struct PathChange {
     }
 
     /// The effect of the rewrite on later conditions.
-    var kind: MovedPath.Kind {
+    var kind: RewrittenPath.Kind {
         guard let prefix, let replaced else { return .init(template: target.replacing("$uri", with: "${path}")) }
         return .prefix(old: replaced.asFolder, new: prefix.asFolder)
     }
@@ -49,7 +49,7 @@ struct PathChange {
         }
         let rest = String(target.dropLast(ending.count))
         prefix = rest.isEmpty ? "/" : rest
-        let old = Matcher.withoutFinalSlash(String(match.output.1))
+        let old = MatchBuilder.withoutFinalSlash(String(match.output.1))
         replaced = old
         condition = .condition(.path, [Pattern(kind: .prefix, text: old + "/")])
     }

@@ -2,12 +2,12 @@ import ApusConfiguration
 
 // Imports authentication and authorization filters.
 
-extension EnvoyImport {
+extension EnvoyImporter {
     /// Imports an authentication filter.
     ///
     /// A listener supports one method, so a second filter denies all requests.
-    func proof(_ name: String, _ filter: Document, _ config: Document?, _ listener: inout Site.Listener) -> [Step] {
-        let isGuarded = tokens != nil || Repair.guards.contains { listener.settings[$0] != nil }
+    func proof(_ name: String, _ filter: YAMLDocument, _ config: YAMLDocument?, _ listener: inout ImportedConfig.Listener) -> [RoutingStep] {
+        let isGuarded = tokens != nil || ImportSanitizer.guards.contains { listener.settings[$0] != nil }
         guard !isGuarded else {
             return refused(filter, "only one authentication method is supported: check others in the backend")
         }
@@ -24,10 +24,10 @@ extension EnvoyImport {
     }
 
     /// Steps that deny clients whose certificates the listener accepts but this filter chain would reject.
-    func certificateGuards(_ chain: Document, among chains: [Document], _ listener: inout Site.Listener) -> [Step] {
-        func checks(_ chain: Document) -> Document? { chain.tlsContext?["common_tls_context"].flatMap(validation) }
-        func isRequired(_ chain: Document) -> Bool { chain.tlsContext?["require_client_certificate"]?.isTrue ?? false }
-        func refusal(_ text: String, _ line: Int, _ advice: String) -> [Step] {
+    func certificateGuards(_ chain: YAMLDocument, among chains: [YAMLDocument], _ listener: inout ImportedConfig.Listener) -> [RoutingStep] {
+        func checks(_ chain: YAMLDocument) -> YAMLDocument? { chain.tlsContext?["common_tls_context"].flatMap(validation) }
+        func isRequired(_ chain: YAMLDocument) -> Bool { chain.tlsContext?["require_client_certificate"]?.isTrue ?? false }
+        func refusal(_ text: String, _ line: Int, _ advice: String) -> [RoutingStep] {
             [.route(.constant(true), .status(403, comments: [remarks.add(.refused, text, at: place(line), advice)]))]
         }
         guard let own = checks(chain) else { return [] }
@@ -54,7 +54,7 @@ extension EnvoyImport {
     }
 
     /// Imports `basic_auth`, whose users are in a file or inline.
-    private func passwords(_ filter: Document, _ config: Document?, _ listener: inout Site.Listener) -> [Step] {
+    private func passwords(_ filter: YAMLDocument, _ config: YAMLDocument?, _ listener: inout ImportedConfig.Listener) -> [RoutingStep] {
         let users = config?["users"]
         if let file = users?["filename"]?.text {
             listener.settings["basic_auth.users_file"] = .text(file)
@@ -72,9 +72,9 @@ extension EnvoyImport {
     /// Imports `ext_authz` for known services that also have a `forward_auth` endpoint; otherwise denies all requests.
     ///
     /// An unknown service may rely on the method and path of the auth request, which are fixed in Apus.
-    private func service(_ filter: Document, _ config: Document?, _ listener: inout Site.Listener) -> [Step] {
+    private func service(_ filter: YAMLDocument, _ config: YAMLDocument?, _ listener: inout ImportedConfig.Listener) -> [RoutingStep] {
         let service = config?["http_service"]
-        let path = Matcher.withoutFinalSlash(service?["path_prefix"]?.text ?? "/")
+        let path = MatchBuilder.withoutFinalSlash(service?["path_prefix"]?.text ?? "/")
         guard let known = Self.services[path], let cluster = service?["server_uri", "cluster"]?.text else {
             return refused(filter, "set forward_auth if the service checks X-Forwarded-Method and -Uri")
         }
@@ -90,7 +90,7 @@ extension EnvoyImport {
         let names = wanted.compactMap { $0["exact"]?.text }.filter { !Self.sentByClients.contains($0.lowercased()) }
         let prefixes = wanted.compactMap { $0["prefix"]?.text?.lowercased() }
         let told = known.fields.filter { name in prefixes.contains(where: name.lowercased().hasPrefix) }
-        listener.settings["forward_auth.pool"] = .text(Naming.name(cluster))
+        listener.settings["forward_auth.pool"] = .text(NameSanitizer.name(cluster))
         listener.settings["forward_auth.path"] = .text(known.path)
         let fields = (names + told).map { Setting.text($0) }
         if !fields.isEmpty { listener.settings["forward_auth.copy_headers"] = .list(fields) }
@@ -111,7 +111,7 @@ extension EnvoyImport {
     ]
 
     /// Whether a virtual host or route disables the listener's authentication.
-    func isOpen(_ levels: [Document], _ listener: Site.Listener) -> Bool {
+    func isOpen(_ levels: [YAMLDocument], _ listener: ImportedConfig.Listener) -> Bool {
         let guards = [("basic_auth", "basic_auth"), ("forward_auth", "ext_authz")]
         return guards.contains { key, filter in
             listener.settings[key] != nil
@@ -120,7 +120,7 @@ extension EnvoyImport {
     }
 
     /// Replaces an unsupported filter with a step that denies all requests.
-    func refused(_ filter: Document, _ advice: String) -> [Step] {
+    func refused(_ filter: YAMLDocument, _ advice: String) -> [RoutingStep] {
         let text = filter["name"]?.text ?? "filter"
         return [
             .route(

@@ -2,10 +2,10 @@ import ApusConfiguration
 
 // Imports Envoy clusters as pools.
 
-extension EnvoyImport {
+extension EnvoyImporter {
     /// Reads a cluster, which may be incomplete.
-    func readCluster(_ cluster: Document) {
-        let index = site.pool(named: Naming.name(cluster["name"]?.text ?? "web"))
+    func readCluster(_ cluster: YAMLDocument) {
+        let index = site.pool(named: NameSanitizer.name(cluster["name"]?.text ?? "web"))
         var pool = site.pools[index]
         pool.comments = account(cluster, "cluster")
         let algorithms = [
@@ -64,7 +64,7 @@ extension EnvoyImport {
     /// Imports the DNS servers and refresh interval.
     ///
     /// A node has one resolver for all pools.
-    func readResolver(of level: Document) {
+    func readResolver(of level: YAMLDocument) {
         let resolvers =
             level["typed_dns_resolver_config", "typed_config", "resolvers"]
             ?? level["dns_resolution_config", "resolvers"] ?? level["dns_resolvers"]
@@ -80,13 +80,13 @@ extension EnvoyImport {
         }
     }
 
-    private func speaksHTTP2(_ cluster: Document) -> Bool {
+    private func speaksHTTP2(_ cluster: YAMLDocument) -> Bool {
         if cluster["http2_protocol_options"] != nil { return true }
         let options = cluster["typed_extension_protocol_options"]?.entries.map(\.document) ?? []
         return options.contains { $0["explicit_http_config", "http2_protocol_options"] != nil }
     }
 
-    private func backends(_ cluster: Document) -> [Setting] {
+    private func backends(_ cluster: YAMLDocument) -> [Setting] {
         let isOne = cluster["type"]?.text?.uppercased() == "LOGICAL_DNS"
         var backends: [Setting] = []
         for group in cluster["load_assignment", "endpoints"]?.elements ?? [] {
@@ -111,7 +111,7 @@ extension EnvoyImport {
 
     // MARK: Health
 
-    private func check(_ check: Document, of cluster: Document) -> Setting {
+    private func check(_ check: YAMLDocument, of cluster: YAMLDocument) -> Setting {
         var settings = Settings()
         if let http = check["http_health_check"] {
             settings["method"] = http["method"]?.text.flatMap { $0 == "GET" ? nil : .text($0) }
@@ -144,7 +144,7 @@ extension EnvoyImport {
         return .mapping(settings)
     }
 
-    private static func ejection(_ detection: Document) -> Setting? {
+    private static func ejection(_ detection: YAMLDocument) -> Setting? {
         var settings = Settings()
         let failures = detection["consecutive_5xx"] ?? detection["consecutive_gateway_failure"]
         settings["consecutive_failures"] = failures?.text.map { .text($0) }
@@ -157,7 +157,7 @@ extension EnvoyImport {
 
     // MARK: TLS
 
-    private func readTLS(_ cluster: Document, _ pool: inout Site.Pool) {
+    private func readTLS(_ cluster: YAMLDocument, _ pool: inout ImportedConfig.Pool) {
         guard let context = cluster.tlsContext else { return }
         let common = context["common_tls_context"]
         var tls = Settings()

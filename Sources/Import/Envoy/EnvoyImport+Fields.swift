@@ -2,11 +2,11 @@ import ApusConfiguration
 
 // Imports request and response header mutations.
 
-extension EnvoyImport {
+extension EnvoyImporter {
     /// Headers that Apus adds if they are absent.
     private static let own: Set = ["x-forwarded-for", "x-forwarded-host", "x-forwarded-port", "x-forwarded-proto"]
 
-    func fields(_ level: Document, _ isForwarded: Bool, _ settings: inout Settings) {
+    func fields(_ level: YAMLDocument, _ isForwarded: Bool, _ settings: inout Settings) {
         if isForwarded, let names = level["internal_only_headers"]?.elements.compactMap(\.text), !names.isEmpty {
             settings.append(names.map { .text($0) }, to: ["request_headers", "remove"])
         }

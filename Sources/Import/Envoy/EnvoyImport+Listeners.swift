@@ -2,8 +2,8 @@ import ApusConfiguration
 
 // Imports listeners and their filters.
 
-extension EnvoyImport {
-    func readListener(_ document: Document) {
+extension EnvoyImporter {
+    func readListener(_ document: YAMLDocument) {
         guard let address = Self.address(document["address"]) else {
             remarks.add(.missing, "listener", at: place(document.line), "no supported listen address")
             return
@@ -19,9 +19,9 @@ extension EnvoyImport {
             return site.comments += comments
         }
         let name = document["name"]?.text ?? "http-\(address.port.map { "\($0)" } ?? "unix")"
-        var listener = Site.Listener(name: Naming.free(name, taken: site.listeners.map(\.name)), address: address.text)
+        var listener = ImportedConfig.Listener(name: NameSanitizer.free(name, taken: site.listeners.map(\.name)), address: address.text)
         let chains = (document["filter_chains"]?.elements ?? []) + (document["default_filter_chain"].map { [$0] } ?? [])
-        var steps: [Step] = []
+        var steps: [RoutingStep] = []
         var isSecure = false
         for chain in chains {
             comments += account(chain, "filter_chain")
@@ -45,9 +45,9 @@ extension EnvoyImport {
                         remarks.add(.changed, "weighted_clusters", at: place(config.line), advice)
                     }
                     if let clusters = config["cluster"]?.text ?? shares.first?["name"]?.text {
-                        let when = Expression.all([Self.names(names, .serverName), others]).resolvedAlone
+                        let when = ConditionExpression.all([Self.names(names, .serverName), others]).resolvedAlone
                         // TCP routes cannot match on a client certificate.
-                        steps.append(.route(when, guards.isEmpty ? .pool(Naming.name(clusters)) : .status(403)))
+                        steps.append(.route(when, guards.isEmpty ? .pool(NameSanitizer.name(clusters)) : .status(403)))
                     }
                 case "rbac", "ext_authz", "client_ssl_auth", "wasm":
                     steps += refused(filter, "add routes with match.client for the clients that may connect")
@@ -67,30 +67,30 @@ extension EnvoyImport {
         if !isSecure, ["0.0.0.0:80", "[::]:80"].contains(address.text) { listener.settings["socket"] = "http" }
         listener.comments = comments
         listener.takesIPv4 = document["address", "socket_address", "ipv4_compat"]?.isTrue ?? false
-        let facts = Expression.Facts(isSecure: isSecure, port: address.port)
-        listener.routes = Assembly(facts: facts, kind: listener.kind, remarks: remarks).routes(of: steps)
+        let facts = ConditionExpression.ListenerInfo(isSecure: isSecure, port: address.port)
+        listener.routes = RouteAssembler(facts: facts, kind: listener.kind, remarks: remarks).routes(of: steps)
         site.listeners.append(listener)
     }
 
-    private static func expectsProxyHeader(_ listener: Document, _ chains: [Document]) -> Bool {
+    private static func expectsProxyHeader(_ listener: YAMLDocument, _ chains: [YAMLDocument]) -> Bool {
         let filters = listener["listener_filters"]?.elements ?? []
         return filters.contains { $0["name"]?.text?.hasSuffix("proxy_protocol") ?? false }
             || chains.contains { $0["use_proxy_proto"]?.isTrue ?? false }
     }
 
     /// The filter chain's match conditions other than SNI.
-    private func others(_ match: Document?) -> Expression {
-        let parts = (match?.entries ?? []).compactMap { entry -> Expression? in
+    private func others(_ match: YAMLDocument?) -> ConditionExpression {
+        let parts = (match?.entries ?? []).compactMap { entry -> ConditionExpression? in
             switch entry.key {
             case "server_names", "application_protocols": return nil
             case "transport_protocol":
-                let speaks = Expression.condition(.hello, [.anything])
+                let speaks = ConditionExpression.condition(.hello, [.anything])
                 return entry.document.text == "tls" ? speaks : .not(speaks)
             case "source_prefix_ranges":
                 let networks = entry.document.elements.compactMap { range in
                     range["address_prefix"]?.text.map { "\($0)/\(range["prefix_len"]?.text ?? "32")" }
                 }
-                return .condition(.client, networks.map { .exact(Network.written($0)) })
+                return .condition(.client, networks.map { .exact(CIDRNotation.written($0)) })
             default:
                 remarks.add(.unserved, entry.key, at: place(entry.line), "add a listener for it")
                 return .unknown(entry.key)
@@ -99,7 +99,7 @@ extension EnvoyImport {
         return .all(parts)
     }
 
-    private static func names(_ names: [String], _ subject: Condition.Subject) -> Expression {
+    private static func names(_ names: [String], _ subject: Condition.Subject) -> ConditionExpression {
         names.isEmpty ? .constant(true) : .condition(subject, names.map(domain))
     }
 
@@ -112,7 +112,7 @@ extension EnvoyImport {
     /// Imports the certificates of a filter chain.
     ///
     /// Returns whether the chain uses TLS.
-    private func readTLS(_ chain: Document, _ listener: inout Site.Listener) -> Bool {
+    private func readTLS(_ chain: YAMLDocument, _ listener: inout ImportedConfig.Listener) -> Bool {
         guard let context = chain.tlsContext else { return false }
         let common = context["common_tls_context"]
         listener.settings["tls.certificates"] = listener.settings["tls.certificates"] ?? []
@@ -158,7 +158,7 @@ extension EnvoyImport {
     }
 
     /// The certificate validation context, inline or from a named SDS secret.
-    func validation(_ common: Document) -> Document? {
+    func validation(_ common: YAMLDocument) -> YAMLDocument? {
         let combined = common["combined_validation_context"]
         let secret = common["validation_context_sds_secret_config"] ?? combined?["validation_context_sds_secret_config"]
         return common["validation_context"] ?? secret?["name"]?.text.flatMap { secrets[$0]?["validation_context"] }
@@ -167,7 +167,7 @@ extension EnvoyImport {
 
     // MARK: Requests
 
-    private func requests(_ manager: Document, _ listener: inout Site.Listener) -> [Step] {
+    private func requests(_ manager: YAMLDocument, _ listener: inout ImportedConfig.Listener) -> [RoutingStep] {
         listener.comments += account(manager, "http_connection_manager")
         listener.settings["timeouts.idle"] =
             (manager["common_http_protocol_options", "idle_timeout"] ?? manager["idle_timeout"])?.duration
@@ -208,7 +208,7 @@ extension EnvoyImport {
         if manager["server_header_transformation"]?.text ?? "OVERWRITE" == "OVERWRITE" {
             listener.settings["response_rules"] = [["headers": ["remove": "server"]]]
         }
-        var steps: [Step] = []
+        var steps: [RoutingStep] = []
         (tokens, hasCORS) = (nil, false)
         for filter in manager["http_filters"]?.elements ?? [] { steps += self.filter(filter, &listener) }
         guard let routes = manager["route_config"] else { return steps }
@@ -218,24 +218,24 @@ extension EnvoyImport {
     }
 
     /// The allowed upgrade protocols, or nil if none are configured.
-    static func upgrades(_ level: Document) -> Setting? {
+    static func upgrades(_ level: YAMLDocument) -> Setting? {
         guard let all = level["upgrade_configs"]?.elements else { return nil }
         let names = all.filter { $0["enabled"]?.text != "false" }.compactMap { $0["upgrade_type"]?.text?.lowercased() }
         return names.isEmpty ? "off" : .list(names.map { .text($0) })
     }
 
-    private func filter(_ filter: Document, _ listener: inout Site.Listener) -> [Step] {
+    private func filter(_ filter: YAMLDocument, _ listener: inout ImportedConfig.Listener) -> [RoutingStep] {
         let text = filter["name"]?.text ?? "filter"
         let name = text.split(separator: ".").last.map(String.init) ?? text
         let config = filter["typed_config"] ?? filter["config"]
-        switch EnvoyTable.filters[name] {
+        switch EnvoyFieldTable.filters[name] {
         case .structure, .key:
-            if let config, EnvoyTable.parts[name] != nil { listener.comments += account(config, name) }
+            if let config, EnvoyFieldTable.parts[name] != nil { listener.comments += account(config, name) }
             if let passes = config?["pass_through_mode"], passes.isTrue {
                 remarks.add(.changed, "pass_through_mode", at: place(passes.line), "Apus responds with 200 itself")
             }
             if name == "buffer", let size = config?["max_request_bytes"]?.text.flatMap(Int.init) {
-                listener.settings["limits.body_size"] = .text(ForeignQuantity.written(bytes: size))
+                listener.settings["limits.body_size"] = .text(UnitConverter.written(bytes: size))
             }
             if let bucket = config?["token_bucket"],
                 let tokens = bucket["tokens_per_fill"]?.text ?? bucket["max_tokens"]?.text

@@ -2,9 +2,9 @@ import ApusConfiguration
 
 // Imports CORS policies.
 
-extension EnvoyImport {
+extension EnvoyImporter {
     /// The `cors` setting for a policy, or nil if none of its origins can be expressed.
-    func cors(_ policy: Document) -> Setting? {
+    func cors(_ policy: YAMLDocument) -> Setting? {
         var origins: [String] = []
         for match in (policy["allow_origin_string_match"] ?? policy["allow_origin"])?.elements ?? [] {
             let found = self.origins(of: match)
@@ -35,7 +35,7 @@ extension EnvoyImport {
     /// A matcher's origins in Apus syntax.
     ///
     /// Empty if the result would allow additional origins.
-    private func origins(of match: Document) -> [String] {
+    private func origins(of match: YAMLDocument) -> [String] {
         if let exact = (match["exact"] ?? match).text { return [exact] }
         if let prefix = match["prefix"]?.text {
             // Envoy allows all origins if the matcher matches the string `*`.
@@ -46,7 +46,7 @@ extension EnvoyImport {
             return suffix.hasPrefix(".") ? ["https://*" + suffix, "http://*" + suffix] : []
         }
         guard let expression = match["safe_regex", "regex"]?.text else { return [] }
-        let origins = OriginExpression.origins(of: expression)
+        let origins = CORSOriginRegex.origins(of: expression)
         if !origins.isEmpty, expression.contains(#/[^\\]\.[^*+]/#) {
             remarks.add(.changed, "cors", at: place(match.line), "a dot in an origin matches only a literal dot")
         }
@@ -55,7 +55,7 @@ extension EnvoyImport {
 }
 
 /// Expands a simple regex into the CORS origins that it matches.
-enum OriginExpression {
+enum CORSOriginRegex {
     private static let limit = 64
 
     /// The origins, with `*` for any subdomain or port.

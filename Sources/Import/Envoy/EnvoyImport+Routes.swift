@@ -2,11 +2,11 @@ import ApusConfiguration
 
 // Imports virtual hosts and their routes.
 
-extension EnvoyImport {
+extension EnvoyImporter {
     /// The steps for all virtual hosts, most specific domain first.
-    func hosts(_ config: Document, _ listener: Site.Listener) -> [Step] {
+    func hosts(_ config: YAMLDocument, _ listener: ImportedConfig.Listener) -> [RoutingStep] {
         let hosts = config["virtual_hosts"]?.elements ?? []
-        func rank(_ host: Document) -> Int {
+        func rank(_ host: YAMLDocument) -> Int {
             let domains = host["domains"]?.elements.compactMap(\.text) ?? []
             return domains.map { $0 == "*" ? 2_000 : $0.contains("*") ? 1_000 - $0.count : 0 }.max() ?? 2_000
         }
@@ -17,12 +17,12 @@ extension EnvoyImport {
             let comments = account(host, "virtual_host")
             let domains = host["domains"]?.elements.compactMap(\.text) ?? []
             let isAny = domains.isEmpty || domains.contains("*")
-            var steps: [Step] = []
+            var steps: [RoutingStep] = []
             if let required = host["require_tls"], required.text != "NONE" {
                 if required.text != "ALL" {
                     remarks.add(.changed, "require_tls", at: place(required.line), "internal clients need TLS, too")
                 }
-                var route = WrittenRoute(target: Settings())
+                var route = ImportedRoute(target: Settings())
                 route.target["redirect.scheme"] = "https"
                 steps.append(.route(.not(.secure), route))
             }
@@ -31,15 +31,15 @@ extension EnvoyImport {
             if !isAny { steps.append(.route(.constant(true), .status(404))) }
             return .group(
                 isAny ? .constant(true) : .condition(.host, Pattern.ofHostField(domains.map(Self.domain))),
-                NginxImport.commented(steps, comments)
+                NginxImporter.commented(steps, comments)
             )
         }
     }
 
-    private func step(_ document: Document, _ host: Document, _ config: Document, _ listener: Site.Listener) -> Step {
+    private func step(_ document: YAMLDocument, _ host: YAMLDocument, _ config: YAMLDocument, _ listener: ImportedConfig.Listener) -> RoutingStep {
         for level in [config, host, document] { tellFilters(of: level) }
         let comments = account(document, "route") + (document["match"].map { account($0, "match") } ?? [])
-        var route = WrittenRoute(target: Settings())
+        var route = ImportedRoute(target: Settings())
         if let answer = document["direct_response"] {
             route = .status(answer["status"]?.text.flatMap(Int.init) ?? 200)
             route.target["respond.body"] = (answer["body", "inline_string"] ?? answer["body", "inline_bytes"])?.text.map
@@ -70,7 +70,7 @@ extension EnvoyImport {
             route.settings["cors"] = (policy ?? ofAction ?? host["cors"]).flatMap(cors)
         }
         route.comments = comments + route.comments
-        route.origin = WrittenRoute.Origin(directive: "route", place: place(document.line))
+        route.origin = ImportedRoute.Origin(directive: "route", place: place(document.line))
         // If the rest of the path is captured, the prefix may end mid-segment, as in Envoy.
         let when = condition(document["match"], endsAnywhere: route.meaning.groups != nil)
         if when.hasUnknown, !route.refuses {
@@ -82,7 +82,7 @@ extension EnvoyImport {
     }
 
     /// Reports unsupported `typed_per_filter_config`: everything except CORS, JWT and disabled authentication.
-    private func tellFilters(of level: Document) {
+    private func tellFilters(of level: YAMLDocument) {
         for entry in level["typed_per_filter_config"]?.entries ?? [] {
             let name = entry.key.split(separator: ".").last ?? ""
             let isOff =
@@ -102,10 +102,10 @@ extension EnvoyImport {
     /// Translates a route's `match`.
     ///
     /// With `allowsPartialSegment`, a prefix may end mid-segment.
-    func condition(_ match: Document?, endsAnywhere: Bool) -> Expression {
+    func condition(_ match: YAMLDocument?, endsAnywhere: Bool) -> ConditionExpression {
         guard let match else { return .constant(true) }
         let ignoresCase = match["case_sensitive"]?.text == "false"
-        var parts: [Expression] = []
+        var parts: [ConditionExpression] = []
         func path(_ kind: Pattern.Kind, _ text: String?) {
             guard let text, !(kind == .prefix && text == "/") else { return }
             parts.append(.condition(.path, [Pattern(kind: kind, text: text, ignoresCase: ignoresCase)]))
@@ -127,7 +127,7 @@ extension EnvoyImport {
             let subjects: [String: Condition.Subject] = [
                 ":authority": .host, "host": .host, ":method": .method, ":path": .path,
             ]
-            var part = Expression.condition(subjects[name.lowercased()] ?? .header(name), patterns)
+            var part = ConditionExpression.condition(subjects[name.lowercased()] ?? .header(name), patterns)
             if name == ":scheme" { part = patterns.first?.text == "http" ? .not(.secure) : .secure }
             let isNegated = (header["invert_match"]?.isTrue ?? false) != (header["present_match"]?.text == "false")
             parts.append(isNegated ? .not(part) : part)
@@ -140,7 +140,7 @@ extension EnvoyImport {
     }
 
     /// The patterns of a header or query parameter matcher, or nil if the match type is unsupported.
-    static func wanted(_ matcher: Document) -> [Pattern]? {
+    static func wanted(_ matcher: YAMLDocument) -> [Pattern]? {
         let text = matcher["string_match"] ?? matcher
         let ignoresCase = text["ignore_case"]?.isTrue ?? false
         let kinds: [(String, Pattern.Kind)] = [
@@ -160,11 +160,11 @@ extension EnvoyImport {
 
     // MARK: Actions
 
-    private func action(_ action: Document, of host: Document, _ match: Document?, _ route: inout WrittenRoute)
-        -> WrittenRoute
+    private func action(_ action: YAMLDocument, of host: YAMLDocument, _ match: YAMLDocument?, _ route: inout ImportedRoute)
+        -> ImportedRoute
     {
         route.comments = account(action, "action")
-        if let cluster = action["cluster"]?.text { route.target["pool"] = .text(Naming.name(cluster)) }
+        if let cluster = action["cluster"]?.text { route.target["pool"] = .text(NameSanitizer.name(cluster)) }
         let shares = (action["weighted_clusters", "clusters"]?.elements ?? []).compactMap { share -> Setting? in
             guard let name = share["name"]?.text else { return nil }
             if let other = share.entries.first(where: { !["name", "weight"].contains($0.key) }) {
@@ -175,7 +175,7 @@ extension EnvoyImport {
                     "add a route for each weighted cluster, or handle this in the backend"
                 )
             }
-            return ["pool": .text(Naming.name(name)), "weight": .text(share["weight"]?.text ?? "1")]
+            return ["pool": .text(NameSanitizer.name(name)), "weight": .text(share["weight"]?.text ?? "1")]
         }
         if !shares.isEmpty { route.target["pools"] = .list(shares) }
         guard !route.target.isEmpty else { return .status(501, comments: route.comments) }
@@ -211,7 +211,7 @@ extension EnvoyImport {
         if route.settings["timeouts.idle"] == nil { route.settings["timeouts.idle"] = streamTime }
         site.addDefaults(["retries": "off", "timeouts.idle": "5m"], to: &route.settings)
         if let mirror = action["request_mirror_policies"]?.elements.first, let cluster = mirror["cluster"]?.text {
-            route.settings["mirror.pool"] = .text(Naming.name(cluster))
+            route.settings["mirror.pool"] = .text(NameSanitizer.name(cluster))
             route.settings["mirror.percent"] = mirror["runtime_fraction", "default_value"].flatMap(Self.percent)
         }
         readHashKey(action, route)
@@ -227,13 +227,13 @@ extension EnvoyImport {
         // Group 1 captures the text before the match.
         let shift = isAtStart ? 0 : 1
         let text = target.replacing(#/\\(\d)/#) { "${\((Int($0.output.1) ?? 0) + shift)}" }
-        let rest = "${\(ExpressionGroups.count(in: expression) + shift + 1)}"
+        let rest = "${\(RegexCaptureGroups.count(in: expression) + shift + 1)}"
         let start = isAtStart ? expression : "^(.*?)(?:\(expression))"
         let value = (isAtStart ? "" : "${1}") + text + rest
         return made.name(of: "${path}", matching: start + "(.*)$", value, else: "${path}", as: "rewritten")
     }
 
-    private func readHashKey(_ action: Document, _ route: WrittenRoute) {
+    private func readHashKey(_ action: YAMLDocument, _ route: ImportedRoute) {
         guard let policy = action["hash_policy"]?.elements.first, let pool = route.pools.first else { return }
         if let name = policy["header", "header_name"]?.text { hashKeys[pool] = ["header": .text(name)] }
         if let name = policy["cookie", "name"]?.text { hashKeys[pool] = ["cookie": .text(name)] }
@@ -241,7 +241,7 @@ extension EnvoyImport {
     }
 
     /// Converts a fractional percent to a whole percentage of at least 1.
-    private static func percent(_ share: Document) -> Setting? {
+    private static func percent(_ share: YAMLDocument) -> Setting? {
         let units = ["HUNDRED": 1.0, "TEN_THOUSAND": 100, "MILLION": 10_000]
         guard let unit = units[share["denominator"]?.text ?? "HUNDRED"],
             let count = share["numerator"]?.text.flatMap(Double.init), count < 100 * unit
@@ -249,7 +249,7 @@ extension EnvoyImport {
         return .text("\(max(1, Int(count / unit)))")
     }
 
-    private func retries(_ policy: Document) -> Setting {
+    private func retries(_ policy: YAMLDocument) -> Setting {
         var reasons: [Setting] = []
         for reason in (policy["retry_on"]?.text ?? "").split(separator: ",").map({ $0.drop { $0 == " " } }) {
             switch reason {
@@ -268,23 +268,23 @@ extension EnvoyImport {
         let unique = reasons.reduce(into: [Setting]()) { if !$0.contains($1) { $0.append($1) } }
         if !unique.isEmpty { settings["on"] = .list(unique) }
         let count = policy["num_retries"]?.text.flatMap(Int.init) ?? 1
-        settings["attempts"] = .text("\(min(count + 1, Conversion.attemptMax))")
-        if count >= Conversion.attemptMax {
-            let advice = Conversion.attemptAdvice
+        settings["attempts"] = .text("\(min(count + 1, ValueConversion.attemptMax))")
+        if count >= ValueConversion.attemptMax {
+            let advice = ValueConversion.attemptAdvice
             remarks.add(.changed, "num_retries: \(count)", at: place(policy.line), advice)
         }
         settings["per_try_timeout"] = policy["per_try_timeout"]?.duration
         return .mapping(settings)
     }
 
-    private static func redirect(_ redirect: Document) -> Setting {
+    private static func redirect(_ redirect: YAMLDocument) -> Setting {
         var settings = Settings()
         settings["scheme"] =
             redirect["https_redirect"]?.isTrue ?? false ? "https" : redirect["scheme_redirect"]?.text.map { .text($0) }
         settings["host"] = redirect["host_redirect"]?.text.map { .text($0) }
         settings["port"] = redirect["port_redirect"]?.text.map { .text($0) }
         settings["path"] = redirect["path_redirect"]?.text.map { .text($0) }
-        settings["path_prefix"] = redirect["prefix_rewrite"]?.text.map { .text(Matcher.withoutFinalSlash($0)) }
+        settings["path_prefix"] = redirect["prefix_rewrite"]?.text.map { .text(MatchBuilder.withoutFinalSlash($0)) }
         let statuses = ["FOUND": "302", "SEE_OTHER": "303", "TEMPORARY_REDIRECT": "307", "PERMANENT_REDIRECT": "308"]
         settings["status"] = redirect["response_code"]?.text.flatMap { statuses[$0] }.map { .text($0) }
         if redirect["strip_query"]?.isTrue ?? false { settings["strip_query"] = "true" }

@@ -2,11 +2,11 @@ import ApusConfiguration
 
 // Imports `jwt_authn`, whose rules select the requests that need a JWT and its provider.
 
-extension EnvoyImport {
+extension EnvoyImporter {
     /// The step for a route, repeated for each JWT rule that may apply.
     ///
     /// `levels`: The route and its ancestors. The first with a JWT setting overrides the rules.
-    func asking(_ route: WrittenRoute, when: Expression, levels: [Document]) -> Step {
+    func asking(_ route: ImportedRoute, when: ConditionExpression, levels: [YAMLDocument]) -> RoutingStep {
         guard let tokens else { return .route(when, route) }
         var route = route
         // Clients must not be able to spoof the JWT payload header.
@@ -18,7 +18,7 @@ extension EnvoyImport {
             if own["disabled"]?.isTrue ?? false { return .route(when, route) }
             return .route(when, asking(route, for: requirement(of: own) ?? own))
         }
-        var steps: [Step] = []
+        var steps: [RoutingStep] = []
         for rule in tokens["rules"]?.elements ?? [] {
             let wanted = requirement(of: rule)
             let prefix = rule["match", "prefix"]?.text
@@ -34,7 +34,7 @@ extension EnvoyImport {
     }
 
     /// A rule's requirement, its name if the name is undefined, or nil if the rule requires nothing.
-    private func requirement(of rule: Document) -> Document? {
+    private func requirement(of rule: YAMLDocument) -> YAMLDocument? {
         let name = rule["requirement_name"]
         let wanted = name.map { tokens?["requirement_map"]?[$0.text ?? ""] ?? $0 } ?? rule["requires"]
         return wanted.flatMap { $0.text == nil && $0.entries.isEmpty ? nil : $0 }
@@ -43,7 +43,7 @@ extension EnvoyImport {
     /// Makes the route require a JWT from one provider.
     ///
     /// Any other kind of requirement denies all requests.
-    private func asking(_ route: WrittenRoute, for wanted: Document) -> WrittenRoute {
+    private func asking(_ route: ImportedRoute, for wanted: YAMLDocument) -> ImportedRoute {
         let choice = wanted["provider_and_audiences"] ?? wanted
         guard let provider = choice["provider_name"]?.text.flatMap({ tokens?["providers"]?[$0] }) else {
             return refusal(wanted, "a route supports only one JWT provider: set jwt on the route")
@@ -73,7 +73,7 @@ extension EnvoyImport {
     private static let conditionsOnTokens: Set = ["subjects", "require_expiration", "max_lifetime"]
 
     /// The value of `jwt` for a provider; nil where its keys are neither in a file nor at a URL.
-    private static func settings(of provider: Document, audiences: Document?) -> Settings? {
+    private static func settings(of provider: YAMLDocument, audiences: YAMLDocument?) -> Settings? {
         var settings = Settings()
         settings["jwks_url"] = provider["remote_jwks", "http_uri", "uri"]?.text.map { .text($0) }
         settings["jwks_file"] = provider["local_jwks", "filename"]?.text.map { .text($0) }
@@ -93,7 +93,7 @@ extension EnvoyImport {
         return settings
     }
 
-    private func refusal(_ part: Document, _ advice: String) -> WrittenRoute {
+    private func refusal(_ part: YAMLDocument, _ advice: String) -> ImportedRoute {
         .status(403, comments: [remarks.add(.refused, "jwt_authn", at: place(part.line), advice)])
     }
 }

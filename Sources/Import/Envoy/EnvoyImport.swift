@@ -1,20 +1,20 @@
 import ApusConfiguration
 
-extension Document {
+extension YAMLDocument {
     /// The value at a path of keys.
-    subscript(path: String...) -> Document? { path.reduce(Optional(self)) { $0?[$1] } }
+    subscript(path: String...) -> YAMLDocument? { path.reduce(Optional(self)) { $0?[$1] } }
     /// The elements of a list.
     ///
     /// Any other value is treated as a list of one.
-    var elements: [Document] { if case .list(let elements) = value { elements } else { [self] } }
+    var elements: [YAMLDocument] { if case .list(let elements) = value { elements } else { [self] } }
     /// The entries of a mapping; none for anything else.
     var entries: [Entry] { if case .mapping(let entries) = value { entries } else { [] } }
     /// A filter's configuration, looked up by the last component of its dotted name.
-    func filter(_ name: String) -> Document? {
+    func filter(_ name: String) -> YAMLDocument? {
         entries.first { $0.key.split(separator: ".").last.map(String.init) == name }?.document
     }
     /// The TLS context of a filter chain or cluster, under its current or deprecated key.
-    var tlsContext: Document? {
+    var tlsContext: YAMLDocument? {
         if self["transport_socket", "name"]?.text?.hasSuffix("raw_buffer") ?? false { return nil }
         return self["transport_socket", "typed_config"] ?? self["tls_context"]
             ?? self["hidden_envoy_deprecated_tls_context"]
@@ -23,7 +23,7 @@ extension Document {
     /// The cluster with stray health check keys moved under `health_checks`.
     ///
     /// YAML copied from a web page may have lost its indentation.
-    fileprivate var withIndentedCheck: Document {
+    fileprivate var withIndentedCheck: YAMLDocument {
         guard let checks = self["health_checks"], case .mapping(let own)? = checks.elements.first?.value,
             self["interval"] != nil
         else {
@@ -36,13 +36,13 @@ extension Document {
         }
         var cluster = self
         var whole = checks
-        whole.value = .list([Document(value: .mapping(check), line: checks.line)])
+        whole.value = .list([YAMLDocument(value: .mapping(check), line: checks.line)])
         cluster.value = .mapping([Entry(key: "health_checks", line: checks.line, document: whole)])
         return cluster
     }
     /// The milliseconds of a time such as `0.25s` or `{seconds: 1}`.
     var milliseconds: Int? {
-        if let text { return ForeignQuantity.duration(text, unit: 1_000) }
+        if let text { return UnitConverter.duration(text, unit: 1_000) }
         let parts = [
             self["seconds"]?.text.flatMap(Int.init).map { $0 * 1_000 },
             self["nanos"]?.text.flatMap(Int.init).map { $0 / 1_000_000 },
@@ -50,24 +50,24 @@ extension Document {
         return parts.compactMap { $0 }.isEmpty ? nil : parts.reduce(0) { $0 + ($1 ?? 0) }
     }
     /// The duration in Apus syntax, or nil if it is zero or invalid.
-    var duration: Setting? { milliseconds.flatMap(ForeignQuantity.written) }
+    var duration: Setting? { milliseconds.flatMap(UnitConverter.written) }
 }
 
 /// Imports Envoy configuration files.
-final class EnvoyImport {
-    let remarks: Remarks
+final class EnvoyImporter {
+    let remarks: RemarkCollector
     /// The configuration imported so far.
-    var site = Site()
+    var site = ImportedConfig()
     /// The file that is being read.
     private var file = ""
     /// Maps generated for use in templates.
-    let made = MadeMaps()
+    let made = GeneratedMaps()
     /// Static secrets (certificates and CAs) by name.
-    private(set) var secrets: [String: Document] = [:]
+    private(set) var secrets: [String: YAMLDocument] = [:]
     /// The default idle timeout for routes that set none.
     var streamTime: Setting?
     /// The settings of `jwt_authn` for the routes that are being read; nil without that filter.
-    var tokens: Document?
+    var tokens: YAMLDocument?
     /// Whether the CORS filter is enabled.
     ///
     /// Without it, Envoy ignores CORS policies.
@@ -75,13 +75,13 @@ final class EnvoyImport {
     /// The `hash_key` from the routes' hash policy, by pool name.
     var hashKeys: [String: Setting] = [:]
 
-    init(remarks: Remarks) { self.remarks = remarks }
+    init(remarks: RemarkCollector) { self.remarks = remarks }
 
-    func site(of files: [SourceFile]) throws(Importer.Failure) -> Site {
+    func site(of files: [SourceFile]) throws(Importer.Failure) -> ImportedConfig {
         for source in files {
             file = source.name
             do throws(ConfigurationErrors) {
-                if let document = try Document.read(source.bytes, file: source.name) { read(document) }
+                if let document = try YAMLDocument.read(source.bytes, file: source.name) { read(document) }
             } catch {
                 throw Importer.Failure(lines: error.errors.map(\.description))
             }
@@ -102,7 +102,7 @@ final class EnvoyImport {
         return site
     }
 
-    private func read(_ document: Document) {
+    private func read(_ document: YAMLDocument) {
         if case .list(let elements) = document.value { return elements.forEach(read) }
         // An xDS response stored in a file.
         if let resources = document["resources"] { return resources.elements.forEach(read) }
@@ -121,24 +121,24 @@ final class EnvoyImport {
     }
 
     /// The position of a line in the current file.
-    func place(_ line: Int) -> Place { Place(file: file, line: line) }
+    func place(_ line: Int) -> FilePosition { FilePosition(file: file, line: line) }
 
     /// Recursively reports the message's fields that are not imported exactly.
     ///
     /// Returns comments for the output.
-    func account(_ document: Document, _ message: String) -> [String] {
+    func account(_ document: YAMLDocument, _ message: String) -> [String] {
         document.entries.filter { $0.key != "@type" }.flatMap { entry in
-            let rule = EnvoyTable.rule(for: entry.key, of: message)
-            if let remark = Rule.remark(rule, entry.key, [entry.document.text ?? ""], at: place(entry.line)) {
+            let rule = EnvoyFieldTable.rule(for: entry.key, of: message)
+            if let remark = DirectiveRule.remark(rule, entry.key, [entry.document.text ?? ""], at: place(entry.line)) {
                 return remarks.add([remark])
             }
-            guard let part = EnvoyTable.part(entry.key, of: message) else { return [] }
+            guard let part = EnvoyFieldTable.part(entry.key, of: message) else { return [] }
             return entry.document.elements.flatMap { account($0, part) }
         }
     }
 
     /// An address in Apus syntax, and its port.
-    static func address(_ document: Document?) -> (text: String, port: Int?)? {
+    static func address(_ document: YAMLDocument?) -> (text: String, port: Int?)? {
         let socket = document?["socket_address"] ?? document?["address", "socket_address"]
         if let pipe = (document?["pipe"] ?? document?["address", "pipe"])?["path"]?.text {
             return ("unix:" + pipe, nil)

@@ -9,7 +9,7 @@ struct HAProxyBind {
     private(set) var flags: Set<String> = []
 
     /// Options that are not imported.
-    private(set) var unknown: [(option: String, rule: Rule?)] = []
+    private(set) var unknown: [(option: String, rule: DirectiveRule?)] = []
 
     /// The addresses of a `bind` line, or of the words after a section's name.
     static func all(_ words: [String]) -> [Self] {
@@ -17,9 +17,9 @@ struct HAProxyBind {
         var options: [String: [String]] = [:]
         var flags: Set<String> = []
         var rest = words.dropFirst()
-        var unknown: [(String, Rule?)] = []
+        var unknown: [(String, DirectiveRule?)] = []
         while let word = rest.popFirst() {
-            let option = HAProxyTable.bind[word]
+            let option = HAProxyKeywordTable.bind[word]
             if option?.hasValue ?? false, let value = rest.popFirst() {
                 options[word, default: []].append(value)
             } else {

@@ -1,11 +1,11 @@
 import ApusConfiguration
 
 /// The health check of a section.
-struct HAProxyCheck {
+struct HAProxyHealthCheck {
     /// The `health_check` settings, or nil if no server is checked.
     private(set) var settings: Settings?
 
-    init(_ section: HAProxySection, servers: [HAProxyServer], remarks: Remarks) {
+    init(_ section: HAProxySection, servers: [HAProxyServer], remarks: RemarkCollector) {
         guard let server = servers.first(where: \.isChecked) else { return }
         let http = section.last("option httpchk")
         var settings = http.map { Self.request($0, section) } ?? Settings(entries: [.init(key: "type", value: "tcp")])
@@ -14,9 +14,9 @@ struct HAProxyCheck {
         }
         if http == nil, section.last("option tcp-check") != nil { Self.readBytes(section, &settings, remarks) }
         if http != nil { Self.readExpected(section, &settings, remarks) }
-        let time = { (name: String) in server.options[name].flatMap { Conversion.milliseconds.value([$0]) } }
+        let time = { (name: String) in server.options[name].flatMap { ValueConversion.milliseconds.value([$0]) } }
         settings["interval"] = time("inter")
-        settings["timeout"] = section.last("timeout check").flatMap { Conversion.milliseconds.value($0.arguments) }
+        settings["timeout"] = section.last("timeout check").flatMap { ValueConversion.milliseconds.value($0.arguments) }
         // The timeout defaults to the check interval.
         if settings["timeout"] == nil { settings["timeout"] = settings["interval"] }
         settings["healthy_threshold"] = server.options["rise"].map { .text($0) }
@@ -34,7 +34,7 @@ struct HAProxyCheck {
     }
 
     /// Imports the check's address, port and TLS options.
-    private func readPort(_ server: HAProxyServer, _ settings: inout Settings, _ remarks: Remarks) {
+    private func readPort(_ server: HAProxyServer, _ settings: inout Settings, _ remarks: RemarkCollector) {
         if let host = server.options["addr"] {
             let advice = "health checks use the backend's address"
             remarks.add(.changed, "addr \(host) of server \(server.name)", at: server.line.place, advice)
@@ -49,7 +49,7 @@ struct HAProxyCheck {
         if server.flags.contains("check-ssl") { askForConnection(server, &settings, remarks) }
     }
 
-    private func askForConnection(_ server: HAProxyServer, _ settings: inout Settings, _ remarks: Remarks) {
+    private func askForConnection(_ server: HAProxyServer, _ settings: inout Settings, _ remarks: RemarkCollector) {
         let advice = "health checks only open a connection, because the pool does not use TLS"
         remarks.add(.changed, "check-ssl of server \(server.name)", at: server.line.place, advice)
         for key in ["method", "path", "host", "headers", "expected_statuses", "send", "expect"] { settings[key] = nil }
@@ -93,7 +93,7 @@ struct HAProxyCheck {
         return settings
     }
 
-    private static func readExpected(_ section: HAProxySection, _ settings: inout Settings, _ remarks: Remarks) {
+    private static func readExpected(_ section: HAProxySection, _ settings: inout Settings, _ remarks: RemarkCollector) {
         settings["expected_statuses"] = "200-399"
         for line in section.all("http-check expect") {
             let words = line.arguments.filter { !["comment", "!"].contains($0) }
@@ -115,7 +115,7 @@ struct HAProxyCheck {
     }
 
     /// Imports `tcp-check send` and the last `tcp-check expect`.
-    private static func readBytes(_ section: HAProxySection, _ settings: inout Settings, _ remarks: Remarks) {
+    private static func readBytes(_ section: HAProxySection, _ settings: inout Settings, _ remarks: RemarkCollector) {
         let expected = section.all("tcp-check expect")
         guard let last = expected.last else { return }
         guard let answer = bytes(last.arguments.dropFirst(), as: last.arguments.first ?? "") else {

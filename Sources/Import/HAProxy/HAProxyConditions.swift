@@ -2,7 +2,7 @@ import ApusConfiguration
 
 /// Parses HAProxy conditions, which combine named ACLs and anonymous ACLs in braces.
 struct HAProxyConditions {
-    let remarks: Remarks
+    let remarks: RemarkCollector
     /// Reads a pattern file.
     ///
     /// Returns nil if it is missing.
@@ -14,13 +14,13 @@ struct HAProxyConditions {
     /// Lines with the same name are ORed.
     private var named: [String: [[String]]] = [:]
     /// Where the section begins.
-    private let place: Place
+    private let place: FilePosition
     /// Whether the section is in TCP mode.
     private let isStream: Bool
 
     init(
         _ section: HAProxySection,
-        remarks: Remarks,
+        remarks: RemarkCollector,
         maps: HAProxyMaps,
         lines: @escaping (String) -> [String]?
     ) {
@@ -37,14 +37,14 @@ struct HAProxyConditions {
     }
 
     /// The condition after `if` or `unless`; always true when there is none.
-    func condition(of line: HAProxyLine) -> Expression {
+    func condition(of line: HAProxyLine) -> ConditionExpression {
         guard let index = line.words.lastIndex(where: { $0 == "if" || $0 == "unless" }) else { return .constant(true) }
         let condition = expression(Array(line.words[(index + 1)...]))
         return line.words[index] == "unless" ? .not(condition) : condition
     }
 
-    private func expression(_ words: [String]) -> Expression {
-        var alternatives: [[Expression]] = [[]]
+    private func expression(_ words: [String]) -> ConditionExpression {
+        var alternatives: [[ConditionExpression]] = [[]]
         var index = 0
         while index < words.count {
             var word = words[index]
@@ -63,7 +63,7 @@ struct HAProxyConditions {
                     index += 1
                 }
             }
-            let part: Expression
+            let part: ConditionExpression
             if word == "{" {
                 let end = words[index...].firstIndex(of: "}") ?? words.count
                 part = test(Array(words[index..<end]))
@@ -77,7 +77,7 @@ struct HAProxyConditions {
     }
 
     /// The ACLs that HAProxy predefines.
-    private func standard(_ name: String) -> Expression {
+    private func standard(_ name: String) -> ConditionExpression {
         switch name {
         case "HTTP" where isStream: .not(.condition(.hello, [.anything]))
         case "TRUE", "HTTP", "WAIT_END": .constant(true)
@@ -91,7 +91,7 @@ struct HAProxyConditions {
     }
 
     /// A single test, which consists of a sample fetch, flags and patterns.
-    private func test(_ words: [String]) -> Expression {
+    private func test(_ words: [String]) -> ConditionExpression {
         guard let first = words.first else { return .unknown("") }
         if let variable = words.lazy.compactMap({ $0.firstMatch(of: #/\$\{env:(\w+).*?\}/#)?.output.1 }).first {
             remarks.add(.missing, "$\(variable)", at: place, "a condition uses this variable: set it and import again")
@@ -121,14 +121,14 @@ struct HAProxyConditions {
     /// Translates the sample fetches that need special handling.
     ///
     /// Returns nil for all others.
-    private func fact(_ fetch: HAProxyFetch, _ values: [String]) -> Expression? {
+    private func fact(_ fetch: HAProxyFetch, _ values: [String]) -> ConditionExpression? {
         let isNo = ["0", "false"].contains(values.first)
         switch fetch.name {
         case "ssl_fc": return isNo ? .not(.secure) : .secure
         case "dst_port": return .any(values.compactMap(Int.init).map { .port($0) })
         case "req_ssl_hello_type", "req.ssl_hello_type", "req_ssl_ver", "req.ssl_ver":
             guard isStream else { return .constant(true) }
-            let speaks = Expression.condition(.hello, [.anything])
+            let speaks = ConditionExpression.condition(.hello, [.anything])
             return isNo ? .not(speaks) : speaks
         case "req.proto_http", "req_proto_http":
             return isStream ? .not(.condition(.hello, [.anything])) : .constant(true)
@@ -143,7 +143,7 @@ struct HAProxyConditions {
         // Clients with an invalid certificate have already been rejected.
         case "ssl_c_verify": return .constant(isNo)
         case "ssl_c_used", "ssl_fc_has_crt":
-            let isUsed = Expression.condition(.header("x-forwarded-client-cert"), [.anything])
+            let isUsed = ConditionExpression.condition(.header("x-forwarded-client-cert"), [.anything])
             return isNo ? .not(isUsed) : isUsed
         case "nbsrv", "srv_is_up": return live(fetch, values)
         default: return nil
@@ -151,7 +151,7 @@ struct HAProxyConditions {
     }
 
     /// Evaluates `nbsrv` or `srv_is_up`, assuming that the servers are up.
-    private func live(_ fetch: HAProxyFetch, _ values: [String]) -> Expression {
+    private func live(_ fetch: HAProxyFetch, _ values: [String]) -> ConditionExpression {
         let advice = "evaluated as if backends are up; for failover, add backends with backup: true"
         remarks.add(.changed, "\(fetch.name)(\(fetch.argument)) \(values.joined(separator: " "))", at: place, advice)
         let wantsFew =
@@ -160,15 +160,15 @@ struct HAProxyConditions {
     }
 
     /// Uses a generated map to test a sample that routes cannot match directly.
-    private func mapped(_ fetch: HAProxyFetch, _ values: [String], ignoresCase: Bool) -> Expression? {
+    private func mapped(_ fetch: HAProxyFetch, _ values: [String], ignoresCase: Bool) -> ConditionExpression? {
         let method = fetch.method ?? "str"
         var fetch = fetch
         fetch.converters.removeAll { ["lower", "upper"].contains($0) }
         guard !["hdr_ip", "int", "bool", "ip", "len"].contains(where: { fetch.name.hasSuffix($0) || method == $0 }),
-            let name = HAProxyText.name(of: fetch, maps)
+            let name = HAProxyTemplate.name(of: fetch, maps)
         else { return nil }
         if name.hasPrefix("map:"), method == "found" { return .condition(.map(String(name.dropFirst(4))), [.anything]) }
-        let key = HAProxyText.withQuery.contains(fetch.name) ? "${\(name)}" + HAProxyText.query(maps) : "${\(name)}"
+        let key = HAProxyTemplate.withQuery.contains(fetch.name) ? "${\(name)}" + HAProxyTemplate.query(maps) : "${\(name)}"
         let patterns = values.map { pattern($0, method, ignoresCase: false).expression }
         let whole = method == "found" || values.isEmpty ? "." : "^(?:\(patterns.joined(separator: "|")))$"
         let made = maps.made.name(
@@ -180,7 +180,7 @@ struct HAProxyConditions {
         return .condition(.map(made), [.anything])
     }
 
-    private func condition(_ fetch: HAProxyFetch, _ values: [String], ignoresCase: Bool) -> Expression? {
+    private func condition(_ fetch: HAProxyFetch, _ values: [String], ignoresCase: Bool) -> ConditionExpression? {
         // A header count is often just a presence test.
         if ["req.hdr_cnt", "hdr_cnt"].contains(fetch.name) {
             let isNone = ["0"] == values || ["eq", "0"] == values || ["lt", "1"] == values
@@ -195,7 +195,7 @@ struct HAProxyConditions {
         // After TLS termination, the Host header repeats the SNI name.
         if known == .serverName, !isStream { known = .host }
         // For a path with its query, only a prefix match can become a path match.
-        if HAProxyText.withQuery.contains(fetch.name),
+        if HAProxyTemplate.withQuery.contains(fetch.name),
             fetch.method != "beg" || values.contains(where: { $0.contains("?") })
         {
             return nil
@@ -207,7 +207,7 @@ struct HAProxyConditions {
         // A client can put any address in a header, so this is not a test of the client's IP.
         if fetch.name.hasSuffix("hdr_ip") { return nil }
         guard !values.isEmpty else { return .condition(subject, [.anything]) }
-        if subject == .client { return .condition(.client, values.map { .exact(Network.written($0)) }) }
+        if subject == .client { return .condition(.client, values.map { .exact(CIDRNotation.written($0)) }) }
         let ignoresCase = ignoresCase && subject != .host && subject != .serverName && subject != .method
         var patterns = values.map { pattern($0, fetch.method ?? "str", ignoresCase: ignoresCase) }
         if [.host, .serverName].contains(subject) { patterns = patterns.flatMap(\.plainNames) }

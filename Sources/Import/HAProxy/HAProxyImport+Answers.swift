@@ -2,7 +2,7 @@ import ApusConfiguration
 
 // Imports error pages and compression.
 
-extension HAProxyImport {
+extension HAProxyImporter {
     /// The directory of Debian's stock error pages, which are equivalent to the built-in pages of Apus.
     private static let usualPages = "/etc/haproxy/errors/"
 
@@ -26,7 +26,7 @@ extension HAProxyImport {
         guard codings.contains("gzip") else { return settings }
         let types = lines.last { $0.name == "compression type" }?.arguments ?? []
         settings["compression"] = "true"
-        if !types.allSatisfy(Answers.Compression.isText) {
+        if !types.allSatisfy(ResponseSettings.Compression.isText) {
             settings["compression"] = ["types": .list(types.map { .text($0) })]
         }
         return settings
@@ -35,14 +35,14 @@ extension HAProxyImport {
     /// The response from a backend without servers: a 503, or its `errorfile`.
     ///
     /// The file may have a different status; many configurations serve static text this way.
-    func answer(without section: HAProxySection) -> WrittenRoute {
+    func answer(without section: HAProxySection) -> ImportedRoute {
         let page = section.lines.last { $0.name == "errorfile" && $0.arguments.first == "503" }
         if let path = page?.arguments.last, let bytes = try? surroundings.bytes(of: path),
             let text = String(validating: bytes, as: UTF8.self)?.replacing("\r\n", with: "\n"),
             let end = text.firstRange(of: "\n\n"),
             let status = text.prefixMatch(of: #/HTTP\/\d\.\d (\d+)/#).flatMap({ Int($0.output.1) }), status != 503
         {
-            var route = WrittenRoute.status(status)
+            var route = ImportedRoute.status(status)
             for field in text[..<end.lowerBound].split(separator: "\n").dropFirst() {
                 let parts = field.split(separator: ":", maxSplits: 1).map { $0.trimmingPrefix(while: \.isWhitespace) }
                 guard parts.count == 2, !["connection", "content-length"].contains(parts[0].lowercased()) else {
@@ -53,7 +53,7 @@ extension HAProxyImport {
             route.target["respond.body"] = .text(String(text[end.upperBound...]))
             return route
         }
-        var route = WrittenRoute.status(503)
+        var route = ImportedRoute.status(503)
         route.settings["error_pages"] = answers(section.own ?? [])["error_pages"]
         return route
     }

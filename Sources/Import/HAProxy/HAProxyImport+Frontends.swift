@@ -2,7 +2,7 @@ import ApusConfiguration
 
 // `frontend` and `listen` sections become listeners: one for each address.
 
-extension HAProxyImport {
+extension HAProxyImporter {
     /// Imports a frontend's bind addresses and routing rules.
     func readFrontend(_ section: HAProxySection) {
         var binds = section.all("bind").flatMap { HAProxyBind.all($0.arguments) }
@@ -26,18 +26,18 @@ extension HAProxyImport {
         for line in section.all("bind") where HAProxyBind.all(line.arguments).isEmpty {
             let isQUIC = line.arguments.first?.hasPrefix("quic") ?? false
             let advice =
-                isQUIC ? Conversion.http3Advice : "Apus listens on addresses with a port, and on Unix sockets"
+                isQUIC ? ValueConversion.http3Advice : "Apus listens on addresses with a port, and on Unix sockets"
             remarks.add(isQUIC ? .changed : .missing, line.text, at: line.place, advice)
         }
         let kind = section.listenerKind
         let steps = steps(of: section)
         for (index, bind) in binds.enumerated() {
             let port = bind.port.map { "\($0)" } ?? "unix"
-            let name = Naming.free(
+            let name = NameSanitizer.free(
                 index == 0 ? section.name : "\(section.name)-\(port)",
                 taken: site.listeners.map(\.name)
             )
-            var listener = Site.Listener(
+            var listener = ImportedConfig.Listener(
                 name: name,
                 kind: kind,
                 address: bind.address,
@@ -48,8 +48,8 @@ extension HAProxyImport {
             }
             listener.takesIPv4 = !bind.flags.contains("v6only")
             readSettings(of: &listener, section, bind)
-            let facts = Expression.Facts(isSecure: bind.isSecure, port: bind.port)
-            listener.routes = Assembly(facts: facts, kind: kind, remarks: remarks).routes(of: steps)
+            let facts = ConditionExpression.ListenerInfo(isSecure: bind.isSecure, port: bind.port)
+            listener.routes = RouteAssembler(facts: facts, kind: kind, remarks: remarks).routes(of: steps)
             if kind == .tcp { listener.takeLimits(of: steps) }
             listener.nameOwnPort(bind.port)
             for (option, rule) in bind.unknown { tell(option, rule, section, &listener) }
@@ -68,9 +68,9 @@ extension HAProxyImport {
     /// Reports an unsupported `bind` option.
     ///
     /// If ignoring it would admit more clients, the listener denies all.
-    private func tell(_ option: String, _ rule: Rule?, _ section: HAProxySection, _ listener: inout Site.Listener) {
+    private func tell(_ option: String, _ rule: DirectiveRule?, _ section: HAProxySection, _ listener: inout ImportedConfig.Listener) {
         let text = "\(option) of bind \(listener.address)"
-        guard let remark = Rule.remark(rule, text, [], at: section.all("bind").first?.place ?? section.place) else {
+        guard let remark = DirectiveRule.remark(rule, text, [], at: section.all("bind").first?.place ?? section.place) else {
             return
         }
         listener.comments += remarks.add([remark])
@@ -92,7 +92,7 @@ extension HAProxyImport {
     }
 
     /// The steps for requests that match no `use_backend`.
-    private func others(_ section: HAProxySection) -> [Step] {
+    private func others(_ section: HAProxySection) -> [RoutingStep] {
         if let line = section.last("default_backend"), let name = line.arguments.first {
             return steps(toBackend: name, line)
         }
@@ -100,15 +100,15 @@ extension HAProxyImport {
             // No server is available for these requests.
             return section.listenerKind == .http ? [.route(.constant(true), .status(503))] : []
         }
-        var route = WrittenRoute.pool(Self.pool(section.name))
-        route.origin = WrittenRoute.Origin(directive: "listen \(section.name)", place: section.place)
+        var route = ImportedRoute.pool(Self.pool(section.name))
+        route.origin = ImportedRoute.Origin(directive: "listen \(section.name)", place: section.place)
         return [.route(.constant(true), route)]
     }
 
-    private func steps(of section: HAProxySection) -> [Step] {
+    private func steps(of section: HAProxySection) -> [RoutingStep] {
         let rules = rules(section)
         let others = others(section)
-        var routing: [Step] = []
+        var routing: [RoutingStep] = []
         for line in section.all("use_backend") {
             let when = rules.conditions.condition(of: line)
             guard !when.hasUnknown else {
@@ -122,7 +122,7 @@ extension HAProxyImport {
         routing += others
         var steps = rules.steps(before: statistics(of: section) + routing)
         if let monitor = section.last("monitor-net"), let network = monitor.arguments.first {
-            let client = Expression.condition(.client, [.exact(Network.written(network))])
+            let client = ConditionExpression.condition(.client, [.exact(CIDRNotation.written(network))])
             steps.insert(.route(client, .status(200)), at: 0)
         }
         if let monitor = section.last("monitor-uri"), let path = monitor.arguments.first {
@@ -134,12 +134,12 @@ extension HAProxyImport {
     /// The step that replaces the stats page.
     ///
     /// It matches by prefix, so that these requests reach no server.
-    private func statistics(of section: HAProxySection) -> [Step] {
+    private func statistics(of section: HAProxySection) -> [RoutingStep] {
         guard section.listenerKind == .http, let path = section.statistics,
             let line = section.last("stats uri") ?? section.statisticsLine
         else { return [] }
         remarks.add(.unserved, line.text, at: line.place, "use apus top, apus pools or the admin API")
-        var when = Expression.condition(.path, [Pattern(kind: .prefix, text: path)])
+        var when = ConditionExpression.condition(.path, [Pattern(kind: .prefix, text: path)])
         // Without the parameter, `/?stats` would take every request.
         if path == "/", let name = line.text.firstMatch(of: #/\?(\w+)/#)?.output.1 {
             when = .all([.condition(.path, [.exact(path)]), .condition(.query(String(name)), [.anything])])
@@ -147,8 +147,8 @@ extension HAProxyImport {
         return [.route(when, .status(501))]
     }
 
-    func steps(toBackend name: String, _ line: HAProxyLine) -> [Step] {
-        var route = WrittenRoute.pool(Self.pool(name))
+    func steps(toBackend name: String, _ line: HAProxyLine) -> [RoutingStep] {
+        var route = ImportedRoute.pool(Self.pool(name))
         route.origin = line.origin
         guard let backend = backends[name] else { return [.route(.constant(true), route)] }
         let rules = rules(backend)
@@ -158,10 +158,10 @@ extension HAProxyImport {
         }
         route.settings = answers(backend.own ?? [])
         route.settings[["response_headers", "add", "Set-Cookie"]] = mark(of: backend).map { .text($0) }
-        let chosen = backend.all("use-server").compactMap { line -> Step? in
+        let chosen = backend.all("use-server").compactMap { line -> RoutingStep? in
             guard let pool = pool(ofServer: line, in: backend) else { return nil }
             var one = route
-            (one.target, one.origin) = (WrittenRoute.pool(pool).target, line.origin)
+            (one.target, one.origin) = (ImportedRoute.pool(pool).target, line.origin)
             return .route(rules.conditions.condition(of: line), one)
         }
         return rules.steps(before: statistics(of: backend) + chosen + [.route(.constant(true), route)])
@@ -174,7 +174,7 @@ extension HAProxyImport {
             var pool = site.pools.first(where: { $0.name == Self.pool(backend.name) })
         else { return nil }
         let address = HAProxyServer(server, common: []).address
-        pool.name = Naming.name("\(pool.name)-\(name)")
+        pool.name = NameSanitizer.name("\(pool.name)-\(name)")
         pool.settings["backends"] = [.text(address)]
         pool.comments = []
         site.pools[site.pool(named: pool.name)] = pool
@@ -184,7 +184,7 @@ extension HAProxyImport {
     // MARK: Clients
 
     /// Imports `http-request set-src`, which takes the client IP from a downstream proxy.
-    private func readFronts(of listener: inout Site.Listener, _ section: HAProxySection) {
+    private func readFronts(of listener: inout ImportedConfig.Listener, _ section: HAProxySection) {
         for line in section.all("option forwardfor") where line.arguments.contains("if-none") {
             site.listensToFronts = true
         }
@@ -199,7 +199,7 @@ extension HAProxyImport {
             )
             return
         }
-        listener.settings["trusted_proxies"] = Site.usualFronts
+        listener.settings["trusted_proxies"] = ImportedConfig.usualFronts
         if case .condition(let front) = rules(section).conditions.condition(of: line).resolvedAlone,
             front.subject == .client,
             !front.isNegated
@@ -209,7 +209,7 @@ extension HAProxyImport {
         if field == .header("x-real-ip") { listener.settings["trusted_headers"] = "x-real-ip" }
     }
 
-    private func readSettings(of listener: inout Site.Listener, _ section: HAProxySection, _ bind: HAProxyBind) {
+    private func readSettings(of listener: inout ImportedConfig.Listener, _ section: HAProxySection, _ bind: HAProxyBind) {
         listener.settings.fill(from: keys(of: .listener, in: section))
         readClientTimes(section, &listener)
         if listener.kind == .http {
@@ -225,7 +225,7 @@ extension HAProxyImport {
         {
             listener.settings["accept_proxy"] = .list(front.patterns.map { .text($0.text) })
         } else if bind.flags.contains("accept-proxy") || header != nil {
-            listener.settings["accept_proxy"] = Site.usualFronts
+            listener.settings["accept_proxy"] = ImportedConfig.usualFronts
             listener.comments.append("accept_proxy: list your downstream proxies here; HAProxy needed no such list.")
         }
         guard bind.isSecure else { return }

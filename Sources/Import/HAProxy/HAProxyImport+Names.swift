@@ -2,11 +2,11 @@ import ApusConfiguration
 
 // Imports `use_backend` rules whose backend name is computed from the request.
 
-extension HAProxyImport {
+extension HAProxyImporter {
     /// The backends that a line can select, each with its condition.
     ///
     /// `fallback`: The steps for requests whose computed name matches no backend.
-    func backends(_ line: HAProxyLine, others: [Step]) -> [(Expression, [Step])] {
+    func backends(_ line: HAProxyLine, others: [RoutingStep]) -> [(ConditionExpression, [RoutingStep])] {
         guard let name = line.arguments.first else { return [] }
         guard name.contains("%[") else { return [(.constant(true), steps(toBackend: name, line))] }
         if let found = mapped(name, line) ?? composed(name, line) { return [found, (.constant(true), others)] }
@@ -20,8 +20,8 @@ extension HAProxyImport {
             return [(.constant(true), [.route(.constant(true), .unserved(comment))])]
         }
         let kinds: [Substring: Pattern.Kind] = ["beg": .prefix, "end": .suffix, "reg": .expression, "sub": .part]
-        func backend(_ value: some StringProtocol) -> [Step] { steps(toBackend: "\(match.1)\(value)\(match.6)", line) }
-        let routes = entries.compactMap { entry -> (Expression, [Step])? in
+        func backend(_ value: some StringProtocol) -> [RoutingStep] { steps(toBackend: "\(match.1)\(value)\(match.6)", line) }
+        let routes = entries.compactMap { entry -> (ConditionExpression, [RoutingStep])? in
             let words = entry.split(whereSeparator: \.isWhitespace).map(String.init)
             guard words.count == 2 else { return nil }
             var patterns = [Pattern(kind: match.3.flatMap { kinds[$0] } ?? .exact, text: words[0])]
@@ -32,25 +32,25 @@ extension HAProxyImport {
     }
 
     /// A route that looks up its pool in a map per request, if the backends differ only in their servers.
-    private func mapped(_ name: String, _ line: HAProxyLine) -> (Expression, [Step])? {
+    private func mapped(_ name: String, _ line: HAProxyLine) -> (ConditionExpression, [RoutingStep])? {
         guard let sample = name.wholeMatch(of: #/%\[(.+)\]/#)?.output.1,
             let map = maps.name(of: HAProxyFetch(String(sample))), let values = maps.values(of: map),
             Set(values).allSatisfy({ isPlain($0, line) })
         else { return nil }
-        var route = WrittenRoute.pool("${map:\(map)}")
+        var route = ImportedRoute.pool("${map:\(map)}")
         route.origin = line.origin
-        let isFound = Expression.condition(.map(map), [.anything])
+        let isFound = ConditionExpression.condition(.map(map), [.anything])
         return (maps.all[map]?["default"] == nil ? isFound : .constant(true), [.route(.constant(true), route)])
     }
 
     /// A route whose pool name includes a value from the request, if the backends differ only in their servers.
-    private func composed(_ name: String, _ line: HAProxyLine) -> (Expression, [Step])? {
-        guard let template = HAProxyText.template(name, maps),
+    private func composed(_ name: String, _ line: HAProxyLine) -> (ConditionExpression, [RoutingStep])? {
+        guard let template = HAProxyTemplate.template(name, maps),
             let parts = template.wholeMatch(of: #/([^$]*)\$\{map:([^}]+)\}([^$]*)/#)?.output
         else { return nil }
         let names = backends.keys.filter { $0.hasPrefix(parts.1) && $0.hasSuffix(parts.3) }
         guard !names.isEmpty, names.allSatisfy({ isPlain($0, line) }) else { return nil }
-        var route = WrittenRoute.pool(template)
+        var route = ImportedRoute.pool(template)
         route.origin = line.origin
         return (.condition(.map(String(parts.2)), [.anything]), [.route(.constant(true), route)])
     }

@@ -2,9 +2,9 @@ import ApusConfiguration
 
 // `backend` sections, and the servers of `listen` sections.
 
-extension HAProxyImport {
+extension HAProxyImporter {
     /// The name of the pool that a section becomes.
-    static func pool(_ section: String) -> String { Naming.name(section.isEmpty ? "web" : section) }
+    static func pool(_ section: String) -> String { NameSanitizer.name(section.isEmpty ? "web" : section) }
 
     /// Reads the backends of a section.
     func readPool(_ section: HAProxySection) {
@@ -14,8 +14,8 @@ extension HAProxyImport {
         if section.kind != "listen" { pool.comments = account(section) }
         readBalance(section, &pool)
         pool.settings.fill(from: keys(of: .pool, in: section))
-        if let line = section.last("retries"), line.arguments.first.flatMap(Int.init) ?? 0 >= Conversion.attemptMax {
-            remarks.add(.changed, line.text, at: line.place, Conversion.attemptAdvice)
+        if let line = section.last("retries"), line.arguments.first.flatMap(Int.init) ?? 0 >= ValueConversion.attemptMax {
+            remarks.add(.changed, line.text, at: line.place, ValueConversion.attemptAdvice)
         }
         if let retry = section.last("retry-on") {
             pool.settings["retries.on"] = Self.reasons(retry)
@@ -36,7 +36,7 @@ extension HAProxyImport {
             backends.append(server.setting(isNamed: isNamed))
             pool.comments += remarks.add(
                 server.unknown.compactMap {
-                    Rule.remark($0.rule, "\($0.option) of server \(server.name)", [], at: server.line.place)
+                    DirectiveRule.remark($0.rule, "\($0.option) of server \(server.name)", [], at: server.line.place)
                 }
             )
         }
@@ -62,21 +62,21 @@ extension HAProxyImport {
             pool.comments.append(remarks.add(.changed, other.line.text, at: other.line.place, advice))
         }
         readEjection(servers, &pool)
-        if let check = HAProxyCheck(section, servers: servers, remarks: remarks).settings {
+        if let check = HAProxyHealthCheck(section, servers: servers, remarks: remarks).settings {
             pool.settings["health_check"] = .mapping(check)
             let times: KeyValuePairs<String, Setting> = [
                 "health_check.interval": "2s", "health_check.timeout": "2s", "health_check.healthy_threshold": "2",
             ]
             site.addDefaults(times, to: &pool.settings)
             if let time = servers.lazy.compactMap({ $0.options["slowstart"] }).first {
-                pool.settings["slow_start.window"] = Conversion.milliseconds.value([time])
+                pool.settings["slow_start.window"] = ValueConversion.milliseconds.value([time])
             }
         }
         site.pools[index] = pool
     }
 
     /// Imports passive health checks, which HAProxy runs only with `observe`.
-    private func readEjection(_ servers: [HAProxyServer], _ pool: inout Site.Pool) {
+    private func readEjection(_ servers: [HAProxyServer], _ pool: inout ImportedConfig.Pool) {
         if servers.contains(where: { $0.options["on-marked-down"] == "shutdown-sessions" }) {
             pool.settings["on_down"] = "close"
         }
@@ -101,7 +101,7 @@ extension HAProxyImport {
     }
 
     /// Reads how to connect to a server; in Apus this is the same for all backends of a pool.
-    private func readConnections(_ server: HAProxyServer, _ pool: inout Site.Pool) {
+    private func readConnections(_ server: HAProxyServer, _ pool: inout ImportedConfig.Pool) {
         if server.flags.contains("ssl"), pool.settings["tls"] == nil {
             var tls = Settings()
             let sni = server.options["sni"]
@@ -142,7 +142,7 @@ extension HAProxyImport {
 
     // MARK: Balancing
 
-    private func readBalance(_ section: HAProxySection, _ pool: inout Site.Pool) {
+    private func readBalance(_ section: HAProxySection, _ pool: inout ImportedConfig.Pool) {
         let isConsistent = section.last("hash-type")?.arguments.first == "consistent"
         if let balance = section.last("balance") {
             let words = balance.arguments
@@ -160,7 +160,7 @@ extension HAProxyImport {
             case (_, .cookie(let name)): Self.hash("cookie", name, &pool)
             case (_, .query(let name)) where !name.isEmpty: Self.hash("text", "${query:\(name)}", &pool)
             default:
-                if let name = HAProxyText.name(of: fetch, maps) {
+                if let name = HAProxyTemplate.name(of: fetch, maps) {
                     Self.hash("text", "${\(name)}", &pool)
                     break
                 }
@@ -188,7 +188,7 @@ extension HAProxyImport {
     }
 
     /// Reports the `balance` options that are ignored.
-    private func readBalanceOptions(_ section: HAProxySection, _ pool: inout Site.Pool) {
+    private func readBalanceOptions(_ section: HAProxySection, _ pool: inout ImportedConfig.Pool) {
         guard let balance = section.last("balance") else { return }
         let parts = ["len": "the whole path is hashed", "depth": "the whole path is hashed"]
             .merging(["check_post": "body parameters are ignored", "use_domain_only": "the whole host is hashed"]) {
@@ -200,12 +200,12 @@ extension HAProxyImport {
         }
     }
 
-    private static func hash(_ kind: String, _ name: String, _ pool: inout Site.Pool) {
+    private static func hash(_ kind: String, _ name: String, _ pool: inout ImportedConfig.Pool) {
         pool.settings["algorithm"] = "consistent_hash"
         pool.settings[["path", "text"].contains(kind) ? "hash_key" : "hash_key.\(kind)"] = .text(name)
     }
 
-    private func readCookie(_ line: HAProxyLine, _ name: String, _ pool: inout Site.Pool) {
+    private func readCookie(_ line: HAProxyLine, _ name: String, _ pool: inout ImportedConfig.Pool) {
         let words = line.arguments
         // Without `insert`, HAProxy puts a server's name into the application's own cookie.
         guard words.contains("insert") else { return pool.settings["sticky.app_cookie.name"] = .text(name) }
@@ -215,7 +215,7 @@ extension HAProxyImport {
             let value = words[index + 1]
             pool.settings["sticky.cookie.\(key)"] =
                 key == "ttl"
-                ? ForeignQuantity.duration(value, unit: 1_000).map { .text("\($0 / 1_000)s") }
+                ? UnitConverter.duration(value, unit: 1_000).map { .text("\($0 / 1_000)s") }
                 : .text(String(value.drop { $0 == "." }))
         }
         let site = words.lazy.compactMap { $0.wholeMatch(of: #/(?i)samesite=(\w+)/#)?.output.1.lowercased() }.first

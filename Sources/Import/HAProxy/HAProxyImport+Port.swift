@@ -2,7 +2,7 @@ import ApusConfiguration
 
 // HAProxy's `dst_port` is the listening port, whereas `${port}` is the port that the client requested.
 
-extension Site.Listener {
+extension ImportedConfig.Listener {
     /// Replaces `${port}` in templates with the listening port, unless that is 80 or 443.
     mutating func nameOwnPort(_ port: Int?) {
         for index in routes.indices {

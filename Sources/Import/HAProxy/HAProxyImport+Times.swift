@@ -2,15 +2,15 @@ import ApusConfiguration
 
 // Imports timeouts. HAProxy has none by default, and some timeouts fall back to others.
 
-extension HAProxyImport {
+extension HAProxyImporter {
     private static let forever: Setting = "24h"
 
-    func readClientTimes(_ section: HAProxySection, _ listener: inout Site.Listener) {
+    func readClientTimes(_ section: HAProxySection, _ listener: inout ImportedConfig.Listener) {
         let client = section.time("timeout client", "clitimeout")
         guard listener.kind == .http else {
             listener.settings["timeouts.head"] = section.time("tcp-request inspect-delay")
             let idle = silence(section, section.milliseconds("timeout client", "clitimeout"))
-            listener.settings["timeouts.idle"] = idle.flatMap(ForeignQuantity.written)
+            listener.settings["timeouts.idle"] = idle.flatMap(UnitConverter.written)
             return site.addDefaults(["timeouts.idle": Self.forever], to: &listener.settings)
         }
         let head = section.time("timeout http-request")
@@ -45,10 +45,10 @@ extension HAProxyImport {
 extension HAProxySection {
     /// The duration on the last line with one of these keywords.
     fileprivate func time(_ names: String...) -> Setting? {
-        lines.last { names.contains($0.name) }.flatMap { Conversion.milliseconds.value($0.arguments) }
+        lines.last { names.contains($0.name) }.flatMap { ValueConversion.milliseconds.value($0.arguments) }
     }
 
     fileprivate func milliseconds(_ names: String...) -> Int? {
-        lines.last { names.contains($0.name) }.flatMap { ForeignQuantity.milliseconds($0.arguments.first ?? "") }
+        lines.last { names.contains($0.name) }.flatMap { UnitConverter.milliseconds($0.arguments.first ?? "") }
     }
 }

@@ -1,14 +1,14 @@
 import ApusConfiguration
 
 /// Imports HAProxy configuration files.
-final class HAProxyImport {
-    let surroundings: any Surroundings
-    let remarks: Remarks
+final class HAProxyImporter {
+    let surroundings: any ConfigurationEnvironment
+    let remarks: RemarkCollector
     /// The configuration imported so far.
-    var site = Site()
+    var site = ImportedConfig()
     /// The `backend` sections, and `listen` sections with servers, by name.
     var backends: [String: HAProxySection] = [:]
-    var global = HAProxySection(kind: "global", name: "", arguments: [], place: Place(file: "", line: 1))
+    var global = HAProxySection(kind: "global", name: "", arguments: [], place: FilePosition(file: "", line: 1))
     /// The period for which each stick table measures rates, by the name of its section.
     var periods: [String: String] = [:]
     /// The users of each `userlist`, by its name.
@@ -21,12 +21,12 @@ final class HAProxyImport {
         isThere: { [unowned self] in (try? surroundings.bytes(of: $0)) != nil }
     )
 
-    init(surroundings: any Surroundings, remarks: Remarks) {
+    init(surroundings: any ConfigurationEnvironment, remarks: RemarkCollector) {
         self.surroundings = surroundings
         self.remarks = remarks
     }
 
-    func site(of files: [SourceFile]) throws(Importer.Failure) -> Site {
+    func site(of files: [SourceFile]) throws(Importer.Failure) -> ImportedConfig {
         var sections = files.flatMap { HAProxySection.sections(of: $0.text, file: $0.name) }
         for section in sections where section.kind == "userlist" { users[section.name] = HAProxyUsers(section) }
         for section in sections where section.kind == "global" { global.lines += section.lines }
@@ -119,15 +119,15 @@ final class HAProxyImport {
     func account(_ section: HAProxySection) -> [String] {
         let lines = section.own ?? section.lines
         return remarks.add(
-            lines.compactMap { Rule.remark(HAProxyTable.rule(for: $0.name), $0.text, $0.arguments, at: $0.place) }
+            lines.compactMap { DirectiveRule.remark(HAProxyKeywordTable.rule(for: $0.name), $0.text, $0.arguments, at: $0.place) }
         )
     }
 
     /// The Apus settings to which the directive table maps the section's lines.
-    func keys(of owner: Rule.Owner, in section: HAProxySection) -> Settings {
+    func keys(of owner: DirectiveRule.Owner, in section: HAProxySection) -> Settings {
         var settings = Settings()
         for line in section.lines {
-            guard case .key(owner, let path, let conversion)? = HAProxyTable.rule(for: line.name) else { continue }
+            guard case .key(owner, let path, let conversion)? = HAProxyKeywordTable.rule(for: line.name) else { continue }
             switch conversion.value(line.arguments) {
             case .mapping(let inner)?: for entry in inner.entries { settings["\(path).\(entry.key)"] = entry.value }
             case let value: settings[path] = value
@@ -139,10 +139,10 @@ final class HAProxyImport {
     /// The lines of a file of patterns or of a map, without comments; nil where it cannot be read.
     func lines(of path: String) -> [String]? {
         let places = [
-            path, NginxImport.folder(of: global.place.file) + (path.split(separator: "/").last.map(String.init) ?? ""),
+            path, NginxImporter.folder(of: global.place.file) + (path.split(separator: "/").last.map(String.init) ?? ""),
         ]
         guard let bytes = places.lazy.compactMap({ try? self.surroundings.bytes(of: $0) }).first else {
-            let place = Place(file: global.place.file, line: 1)
+            let place = FilePosition(file: global.place.file, line: 1)
             remarks.add(
                 .absent,
                 path,
@@ -151,7 +151,7 @@ final class HAProxyImport {
             )
             return nil
         }
-        let lines = Document.text(of: bytes).split(separator: "\n").map { $0.trimmingPrefix(while: \.isWhitespace) }
+        let lines = YAMLDocument.text(of: bytes).split(separator: "\n").map { $0.trimmingPrefix(while: \.isWhitespace) }
         return lines.filter { !$0.isEmpty && !$0.hasPrefix("#") }.map { String($0) }
     }
 
@@ -165,7 +165,7 @@ final class HAProxyImport {
         guard !servers.isEmpty, site.settings["resolver.servers"] == nil else { return }
         site.settings["resolver.servers"] = .list(servers.prefix(8).map { .text($0) })
         let valid = section.lines.last { $0.words.prefix(2) == ["hold", "valid"] }
-        site.settings["resolver.interval"] = valid.flatMap { Conversion.milliseconds.value(Array($0.words.suffix(1))) }
+        site.settings["resolver.interval"] = valid.flatMap { ValueConversion.milliseconds.value(Array($0.words.suffix(1))) }
     }
 
     /// Reads logs and other settings for the whole node.
@@ -190,7 +190,7 @@ final class HAProxyImport {
             }
             if !isStandard { site.settings["log.syslog"] = SyslogTarget(address: address, facility: facility).settings }
         }
-        if let time = global.last("hard-stop-after"), let value = Conversion.milliseconds.value(time.arguments) {
+        if let time = global.last("hard-stop-after"), let value = ValueConversion.milliseconds.value(time.arguments) {
             site.settings["drain.deadline"] = value
         }
     }

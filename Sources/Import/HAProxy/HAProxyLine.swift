@@ -4,11 +4,11 @@ import ApusConfiguration
 struct HAProxyLine: Hashable {
     /// The line's words, unquoted.
     var words: [String]
-    var place: Place
+    var place: FilePosition
 
     /// The keyword, with the next word where the two belong together.
     var name: String {
-        let count = HAProxyTable.pairs.contains(words[0]) && words.count > 1 ? 2 : 1
+        let count = HAProxyKeywordTable.pairs.contains(words[0]) && words.count > 1 ? 2 : 1
         // Keywords such as set-var(txn.x) have an argument in parentheses.
         return words.prefix(count).joined(separator: " ").prefix { $0 != "(" }.description
     }
@@ -17,7 +17,7 @@ struct HAProxyLine: Hashable {
     /// The line as remarks show it.
     var text: String { words.joined(separator: " ") }
     /// The line as the origin of a route.
-    var origin: WrittenRoute.Origin { WrittenRoute.Origin(directive: text, place: place) }
+    var origin: ImportedRoute.Origin { ImportedRoute.Origin(directive: text, place: place) }
 }
 
 /// A section of HAProxy's configuration.
@@ -32,7 +32,7 @@ struct HAProxySection {
     var lines: [HAProxyLine] = []
     /// The section's own lines, if ``lines`` includes inherited ones.
     var own: [HAProxyLine]?
-    var place: Place
+    var place: FilePosition
 
     /// A line that enables the stats page, as any `stats` setting does.
     var statisticsLine: HAProxyLine? { last("stats enable") ?? lines.first { $0.name.hasPrefix("stats ") } }
@@ -88,7 +88,7 @@ struct HAProxySection {
 
     /// The sections of a file; lines before the first one are a section without kind.
     static func sections(of text: String, file: String) -> [Self] {
-        var sections = [Self(kind: "", name: "", arguments: [], place: Place(file: file, line: 1))]
+        var sections = [Self(kind: "", name: "", arguments: [], place: FilePosition(file: file, line: 1))]
         var rest = ""
         var begin = 1
         var isLeftOut = false
@@ -107,8 +107,8 @@ struct HAProxySection {
                 continue
             }
             if isLeftOut { continue }
-            let place = Place(file: file, line: begin)
-            if Product.sections.contains(first) {
+            let place = FilePosition(file: file, line: begin)
+            if SourceProduct.sections.contains(first) {
                 let section = Self(
                     kind: first,
                     name: words.dropFirst().first ?? "",

@@ -2,7 +2,7 @@ import ApusConfiguration
 
 /// Translates converters such as `map_beg(/etc/haproxy/paths.map)` into Apus maps.
 final class HAProxyMaps {
-    let made = MadeMaps()
+    let made = GeneratedMaps()
     var all: [String: Settings] { made.all }
     /// The lines of a map's file, without comments; nil where it cannot be read.
     private let lines: (String) -> [String]?
@@ -41,7 +41,7 @@ final class HAProxyMaps {
         let ignoresCase = source.converters.contains("lower")
         source.converters.removeAll { $0 == "lower" || isHost && HAProxyFetch.ofHosts.contains($0) }
         let entries = lines.map { $0.split(maxSplits: 1, whereSeparator: \.isWhitespace).map(String.init) }
-        guard let key = HAProxyText.name(of: source, self), entries.allSatisfy({ $0.count == 2 }),
+        guard let key = HAProxyTemplate.name(of: source, self), entries.allSatisfy({ $0.count == 2 }),
             let kind = kind(converter.method, isHost: isHost, keys: entries.map { $0[0] })
         else { return nil }
         var settings = Settings(entries: [.init(key: "key", value: .text("${\(key)}"))])

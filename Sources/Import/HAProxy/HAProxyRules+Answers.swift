@@ -6,7 +6,7 @@ extension HAProxyRules {
     /// Translates a line into `response_rules`.
     ///
     /// Returns nil if it is not such a rule.
-    func answerRules(_ line: HAProxyLine, _ when: Expression) -> [Change]? {
+    func answerRules(_ line: HAProxyLine, _ when: ConditionExpression) -> [Change]? {
         guard line.name.hasPrefix("http-response ") || line.name.hasPrefix("http-after-response ") else { return nil }
         let kind = line.name.split(separator: " ").last.map(String.init) ?? ""
         let words = Array(line.arguments.prefix { $0 != "if" && $0 != "unless" })
@@ -24,14 +24,14 @@ extension HAProxyRules {
         if !match.isEmpty { rule.entries.insert(.init(key: "match", value: .mapping(match)), at: 0) }
         let rest = parts.filter { !$0.hasUnknown }
         let setting = Setting.mapping(rule)
-        return [Change(when: Expression.all(rest).resolvedAlone) { $0.append([setting], to: ["response_rules"]) }]
+        return [Change(when: ConditionExpression.all(rest).resolvedAlone) { $0.append([setting], to: ["response_rules"]) }]
     }
 
     /// The modification that a rule makes to the response.
     private func answerChange(_ kind: String, _ words: [String]) -> Settings? {
         guard let first = words.first else { return nil }
         var change = Settings()
-        let value = HAProxyText.template(words.dropFirst().joined(separator: " "), maps)
+        let value = HAProxyTemplate.template(words.dropFirst().joined(separator: " "), maps)
         switch kind {
         case "set-status": change["status"] = Int(first).map { .text("\($0)") }
         case "del-header": change["headers.remove"] = .text(first)
@@ -50,7 +50,7 @@ extension HAProxyRules {
     /// Translates response conditions into a rule's `match`.
     ///
     /// Returns nil if any is unsupported.
-    private func match(_ conditions: [Expression]) -> Settings? {
+    private func match(_ conditions: [ConditionExpression]) -> Settings? {
         var match = Settings()
         for condition in conditions {
             guard case .unknown(let text) = condition else { return nil }

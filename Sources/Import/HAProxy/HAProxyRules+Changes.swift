@@ -10,7 +10,7 @@ extension HAProxyRules {
     ]
 
     /// The changes that a rule makes; nil for other rules.
-    func change(_ line: HAProxyLine, when: Expression) -> [Change]? {
+    func change(_ line: HAProxyLine, when: ConditionExpression) -> [Change]? {
         var words = Array(line.arguments.prefix { $0 != "if" && $0 != "unless" })
         let kind = line.name.split(separator: " ").last.map(String.init) ?? ""
         let apply: ((inout Settings) -> Void)?
@@ -34,7 +34,7 @@ extension HAProxyRules {
         case "replace-path", "replace-uri", "replace-pathq": return path(line, words, when, replaces: true)
         case "replace-header", "replace-value": return replaced(line, words, when)
         case "set-query":
-            let query = words.first.flatMap { HAProxyText.template($0, maps) }
+            let query = words.first.flatMap { HAProxyTemplate.template($0, maps) }
             apply = query.map { text in { $0["rewrite.query"] = .text(text) } }
             if query == nil { return missing(line) }
         case "unique-id-header":
@@ -76,7 +76,7 @@ extension HAProxyRules {
         let (name, direction) = (words[0].trimmingSuffix(":"), Self.direction(line))
         let lower = name.lowercased()
         if lower == "x-forwarded-proto", line.words.contains(where: { $0.contains("ssl_fc") }) { return nil }
-        guard let value = HAProxyText.template(words[1...].joined(separator: " "), maps) else {
+        guard let value = HAProxyTemplate.template(words[1...].joined(separator: " "), maps) else {
             _ = missing(line)
             return direction == "request_headers" && Self.ownFields[lower] == nil ? removed(line, [name]) : nil
         }
@@ -132,7 +132,7 @@ extension HAProxyRules {
     }
 
     /// The paths that a request-line regex may match, based on the literal prefix after the method.
-    private static func paths(of expression: String, ignoringCase: Bool) -> Expression {
+    private static func paths(of expression: String, ignoringCase: Bool) -> ConditionExpression {
         guard !expression.contains("|"),
             let start = expression.prefixMatch(of: #/\^\([^()]*\) (\/[A-Za-z0-9_\/\-]*)(?=$|[^?*+{}])/#)?.output.1
         else { return .constant(true) }
@@ -140,13 +140,13 @@ extension HAProxyRules {
     }
 
     /// Replaces an unsupported path rewrite with a 501, so that no backend receives a wrong path.
-    private func unserved(_ line: HAProxyLine, _ when: Expression) -> [Change] {
+    private func unserved(_ line: HAProxyLine, _ when: ConditionExpression) -> [Change] {
         let comment = remarks.add(.unserved, line.text, at: line.place, "add a route with rewrite.path")
         return [Change(when: when.resolvedAlone, answer: .unserved(comment))]
     }
 
     /// The change that replaces a header value if a regex matches it.
-    private func replaced(_ line: HAProxyLine, _ words: [String], _ when: Expression) -> [Change]? {
+    private func replaced(_ line: HAProxyLine, _ words: [String], _ when: ConditionExpression) -> [Change]? {
         guard words.count > 2, !when.hasUnknown else { return missing(line) }
         if line.name.hasSuffix("replace-value") {
             remarks.add(
@@ -158,13 +158,13 @@ extension HAProxyRules {
         }
         let name = words[0].lowercased()
         let text = words[2...].joined(separator: " ").replacing(#/\\(\d)/#) { "${\($0.output.1)}" }
-        guard let value = HAProxyText.template(text, maps) else { return missing(line) }
+        guard let value = HAProxyTemplate.template(text, maps) else { return missing(line) }
         let source = name == "host" ? "${host}" : "${header:\(name)}"
         let map = maps.made.name(of: source, matching: words[1], value, else: source, as: "new-\(name)")
         if name == "host" { return [Change(when: when.resolvedAlone) { $0["rewrite.host"] = "${map:\(map)}" }] }
-        let isThere = Expression.condition(.header(name), [.anything])
+        let isThere = ConditionExpression.condition(.header(name), [.anything])
         return [
-            Change(when: Expression.all([when, isThere]).resolvedAlone) {
+            Change(when: ConditionExpression.all([when, isThere]).resolvedAlone) {
                 $0[["request_headers", "set", words[0]]] = "${map:\(map)}"
             }
         ]
@@ -186,22 +186,22 @@ extension HAProxyRules {
     }
 
     /// A change of the path, or of the part of it that a regular expression matches.
-    private func path(_ line: HAProxyLine, _ words: [String], _ when: Expression, replaces: Bool) -> [Change]? {
-        var change: PathChange?
+    private func path(_ line: HAProxyLine, _ words: [String], _ when: ConditionExpression, replaces: Bool) -> [Change]? {
+        var change: SimplifiedRewrite?
         if replaces, words.count > 1 {
-            change = PathChange(words[0], words[1].replacing(#/\\(\d)/#) { "$\($0.output.1)" })
+            change = SimplifiedRewrite(words[0], words[1].replacing(#/\\(\d)/#) { "$\($0.output.1)" })
         } else if let match = (words.first ?? "").wholeMatch(
             of: #/%\[(?:path|url|pathq),regsub\(\^([^,()\[\].*+?|$\\]*?)\/?,([^,)\\]*)(?:,[a-z]*)?\)\]/#
         ) {
-            let target = Matcher.withoutFinalSlash(String(match.output.2))
-            change = PathChange("^\(match.output.1)/(.*)$", (target == "/" ? "" : target) + "/$1")
-        } else if let template = HAProxyText.template(words.first ?? "", maps), !when.hasUnknown {
+            let target = MatchBuilder.withoutFinalSlash(String(match.output.2))
+            change = SimplifiedRewrite("^\(match.output.1)/(.*)$", (target == "/" ? "" : target) + "/$1")
+        } else if let template = HAProxyTemplate.template(words.first ?? "", maps), !when.hasUnknown {
             return newPath(template, when, keepsQuery: line.name.hasSuffix("path"))
         }
         guard let change, !when.hasUnknown else { return unserved(line, when) }
         let target = change.target.replacing(#/\$(\d)/#) { "${\($0.output.1)}" }.replacing("$uri", with: "${path}")
         if change.prefix == nil, target == "${path}" { return [] }
-        let meaning = PathMeaning(groups: change.expression, prefix: change.replaced)
+        let meaning = PathCaptures(groups: change.expression, prefix: change.replaced)
         return [
             Change(when: when.resolvedAlone, paths: change.condition, meaning: meaning, newPath: change.kind) {
                 settings in
@@ -215,8 +215,8 @@ extension HAProxyRules {
     }
 
     /// The change that sets the path and, optionally, the query.
-    private func newPath(_ template: String, _ when: Expression, keepsQuery: Bool) -> [Change] {
-        let query = HAProxyText.query(maps)
+    private func newPath(_ template: String, _ when: ConditionExpression, keepsQuery: Bool) -> [Change] {
+        let query = HAProxyTemplate.query(maps)
         let isKept = keepsQuery || template.hasSuffix(query)
         let text = template.hasSuffix(query) ? String(template.dropLast(query.count)) : template
         let parts = text.split(separator: "?", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)

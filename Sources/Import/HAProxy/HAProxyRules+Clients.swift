@@ -8,7 +8,7 @@ extension HAProxyRules {
     /// Returns nil for other conditions.
     ///
     /// `others`: The rule's remaining conditions. Only client exemptions can be imported.
-    func connectionLimit(_ text: String, of line: HAProxyLine, with others: [Expression]) -> Change? {
+    func connectionLimit(_ text: String, of line: HAProxyLine, with others: [ConditionExpression]) -> Change? {
         guard
             let match = text.wholeMatch(
                 of: #/(?:sc\d?_|src_)conn_(cur|rate)(?:\(([^)]*)\))?\s+(?:-m int )?(gt|ge) (\d+)/#
@@ -23,7 +23,7 @@ extension HAProxyRules {
         if isRate {
             let table = match.output.2?.split(separator: ",").last.map(String.init) ?? ""
             let period = periods[table] ?? periods[section.name] ?? periods.values.sorted().first ?? "10s"
-            limit["per"] = Conversion.milliseconds.value([period]) ?? "10s"
+            limit["per"] = ValueConversion.milliseconds.value([period]) ?? "10s"
             limit["key"] = "client_ip"
         } else if section.listenerKind == .http {
             remarks.add(.changed, line.text, at: line.place, "only connections with an active request are counted")
@@ -35,8 +35,8 @@ extension HAProxyRules {
     }
 
     /// The client networks that the conditions exempt, or nil if they test anything else.
-    private static func spared(by conditions: [Expression]) -> [Setting]? {
-        guard let lists = Expression.all(conditions).alternatives(), lists.count == 1 else { return nil }
+    private static func spared(by conditions: [ConditionExpression]) -> [Setting]? {
+        guard let lists = ConditionExpression.all(conditions).alternatives(), lists.count == 1 else { return nil }
         let isSimple = lists[0].allSatisfy { $0?.subject == .client && $0?.isNegated == true }
         return isSimple ? lists[0].flatMap { $0?.patterns ?? [] }.map { .text($0.text) } : nil
     }
@@ -46,7 +46,7 @@ extension HAProxySection {
     /// The section's mode.
     ///
     /// If unset, HTTP is assumed for a section with HTTP rules.
-    var listenerKind: Site.Kind {
+    var listenerKind: ImportedConfig.Kind {
         if let mode = last("mode") { return mode.arguments.first == "http" ? .http : .tcp }
         return looksAtRequests ? .http : .tcp
     }
@@ -71,9 +71,9 @@ extension HAProxySection {
     }
 }
 
-extension Site.Listener {
+extension ImportedConfig.Listener {
     /// Moves connection limits from the steps to the listener, because TCP routes cannot have limits.
-    mutating func takeLimits(of steps: [Step]) {
+    mutating func takeLimits(of steps: [RoutingStep]) {
         for step in steps {
             switch step {
             case .group(_, let inner): takeLimits(of: inner)

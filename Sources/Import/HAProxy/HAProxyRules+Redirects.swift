@@ -4,9 +4,9 @@ import ApusConfiguration
 
 extension HAProxyRules {
     /// The route for a redirect.
-    func redirect(_ line: HAProxyLine, _ value: (String) -> String?) -> WrittenRoute? {
+    func redirect(_ line: HAProxyLine, _ value: (String) -> String?) -> ImportedRoute? {
         let status = value("code").flatMap(Int.init) ?? 302
-        var route: WrittenRoute?
+        var route: ImportedRoute?
         let slash = line.words.contains("append-slash") ? "/" : ""
         // A line break would start additional headers.
         if (value("location") ?? value("prefix"))?.contains("\\n") ?? false {
@@ -15,16 +15,16 @@ extension HAProxyRules {
             )
         }
         if let scheme = value("scheme") {
-            route = WrittenRoute(target: Settings())
+            route = ImportedRoute(target: Settings())
             route?.target["redirect.scheme"] = .text(scheme)
             if !slash.isEmpty { route?.target["redirect.path"] = "${path}/" }
             if line.words.contains("drop-query") { route?.target["redirect.strip_query"] = "true" }
             if status != 301 { route?.target["redirect.status"] = .text("\(status)") }
-        } else if let target = value("location"), let template = HAProxyText.template(target, maps) {
+        } else if let target = value("location"), let template = HAProxyTemplate.template(target, maps) {
             route = located(template, status)
-        } else if let target = value("prefix"), let template = HAProxyText.template(target, maps) {
-            let start = template == "/" ? "" : Matcher.withoutFinalSlash(template)
-            let query = line.words.contains("drop-query") ? "" : HAProxyText.query(maps)
+        } else if let target = value("prefix"), let template = HAProxyTemplate.template(target, maps) {
+            let start = template == "/" ? "" : MatchBuilder.withoutFinalSlash(template)
+            let query = line.words.contains("drop-query") ? "" : HAProxyTemplate.query(maps)
             route = located(start + "${path}" + slash + query, status)
         }
         let cookie =
@@ -37,9 +37,9 @@ extension HAProxyRules {
     /// A redirect to a URL or path, which may contain Apus variables.
     ///
     /// A relative target is sent unchanged, because a downstream proxy may have terminated TLS.
-    private func located(_ target: String, _ status: Int) -> WrittenRoute {
-        var route = WrittenRoute(target: Settings())
-        let query = HAProxyText.query(maps)
+    private func located(_ target: String, _ status: Int) -> ImportedRoute {
+        var route = ImportedRoute(target: Settings())
+        let query = HAProxyTemplate.query(maps)
         let place = target.hasSuffix(query) ? target.dropLast(query.count) : target[...]
         let form = #/(https?):\/\/(\$\{host\}|[^\/:$?#]+)(?::(\d+))?((?:\/|\$\{path\})[^?#]*)?/#
         guard let parts = place.wholeMatch(of: form), !place.contains("${query}"), !place.contains(query) else {

@@ -4,7 +4,7 @@ import ApusConfiguration
 struct HAProxyRules {
     let section: HAProxySection
     let conditions: HAProxyConditions
-    let remarks: Remarks
+    let remarks: RemarkCollector
     /// The rate period of each stick table, by section name.
     let periods: [String: String]
     /// The users of each `userlist`, by its name.
@@ -14,19 +14,19 @@ struct HAProxyRules {
 
     /// A rule's modification of proxied requests or responses.
     struct Change {
-        var when: Expression
+        var when: ConditionExpression
         /// The paths that the rule's regex matches, after earlier rewrites.
-        var paths = Expression.constant(true)
+        var paths = ConditionExpression.constant(true)
         /// Whether the change also applies to responses that Apus generates.
         var isForAnswers = false
         /// Whether the change restricts access, in which case it is never dropped.
         var isGuard = false
         /// The parts of the original path that the new path references.
-        var meaning: PathMeaning?
+        var meaning: PathCaptures?
         /// The path rewrite, if any.
-        var newPath: MovedPath.Kind?
+        var newPath: RewrittenPath.Kind?
         /// The response to send instead of proxying, if the change cannot be imported.
-        var answer: WrittenRoute?
+        var answer: ImportedRoute?
         var apply: (inout Settings) -> Void = { _ in }
         /// Applied instead if there are too many conditional changes, so that clients cannot spoof an identity header.
         var otherwise: ((inout Settings) -> Void)?
@@ -38,13 +38,13 @@ struct HAProxyRules {
     private static let changeLimit = 3
 
     /// The steps for the section's rules, followed by `later` with the rules' changes applied.
-    func steps(before later: [Step]) -> [Step] {
-        var steps: [Step] = []
+    func steps(before later: [RoutingStep]) -> [RoutingStep] {
+        var steps: [RoutingStep] = []
         var changes: [Change] = []
         // Requests that an `allow` rule lets pass skip all later rules of its kind.
-        var allowed: [String: [Expression]] = [:]
+        var allowed: [String: [ConditionExpression]] = [:]
         // Later rules see the path that an earlier one has set.
-        var moved: MovedPath?
+        var moved: RewrittenPath?
         let lines = section.lines.inOrderOfRules.filter { $0.name != "acl" }
         let movesTooMuch = lines.count(where: movesSomePaths) > Self.changeLimit
         for (index, line) in lines.enumerated() {
@@ -52,7 +52,7 @@ struct HAProxyRules {
             // `allow` does not skip response rules or legacy redirects.
             let kind = isTCP ? line.name : line.words[0]
             let own = conditions.condition(of: line)
-            let when = Expression.all([moved?.seen(in: own) ?? own] + allowed[kind, default: []].map { .not($0) })
+            let when = ConditionExpression.all([moved?.seen(in: own) ?? own] + allowed[kind, default: []].map { .not($0) })
                 .resolvedAlone
             if line.name == "http-request allow" || isTCP && line.arguments.first == "accept" {
                 if !when.hasUnknown { allowed[kind, default: []].append(when) }
@@ -68,13 +68,13 @@ struct HAProxyRules {
                 changes += change.map { change in
                     var change = change
                     change.when =
-                        Expression.all([change.when, moved?.seen(in: change.paths) ?? change.paths])
+                        ConditionExpression.all([change.when, moved?.seen(in: change.paths) ?? change.paths])
                         .resolvedAlone
                     // Each tracked rewrite doubles later conditions, and these rewrites would be dropped anyway.
                     if movesTooMuch, change.newPath != nil, change.when != .constant(true) { return crowdedOut(change) }
                     return followed(change, of: line, lines[(index + 1)...], later, &moved)
                 }
-            } else if case .refused? = HAProxyTable.rule(for: line.name)?.chosen(for: line.arguments) {
+            } else if case .refused? = HAProxyKeywordTable.rule(for: line.name)?.chosen(for: line.arguments) {
                 // The rule could have denied any client.
                 steps.append(.route(when, .status(403)))
             }
@@ -127,11 +127,11 @@ struct HAProxyRules {
         _ change: Change,
         of line: HAProxyLine,
         _ rules: ArraySlice<HAProxyLine>,
-        _ steps: [Step],
-        _ moved: inout MovedPath?
+        _ steps: [RoutingStep],
+        _ moved: inout RewrittenPath?
     ) -> Change {
         guard let kind = change.newPath else { return change }
-        let path = MovedPath(when: change.when, kind: kind, earlier: moved.map { [$0] } ?? [])
+        let path = RewrittenPath(when: change.when, kind: kind, earlier: moved.map { [$0] } ?? [])
         // Response rules do not test the path, and `use_backend` is among the steps.
         let later = rules.filter { ["http-request", "redirect"].contains($0.words[0]) }.map(conditions.condition)
         guard later.allSatisfy(path.canFollow), steps.allSatisfy(path.canFollow) else {
@@ -150,7 +150,7 @@ struct HAProxyRules {
         return change
     }
 
-    private func commented(_ route: WrittenRoute, _ line: HAProxyLine, _ when: Expression) -> WrittenRoute {
+    private func commented(_ route: ImportedRoute, _ line: HAProxyLine, _ when: ConditionExpression) -> ImportedRoute {
         var route = route
         route.origin = line.origin
         guard when.hasUnknown else { return route }
@@ -161,11 +161,11 @@ struct HAProxyRules {
         return route
     }
 
-    private static func changed(_ step: Step, _ changes: [Change]) -> Step {
+    private static func changed(_ step: RoutingStep, _ changes: [Change]) -> RoutingStep {
         switch step {
         case .group(let when, let inner): return .group(when, inner.map { changed($0, changes) })
         case .route(let when, let route):
-            var variants: [(when: Expression, route: WrittenRoute, paths: [MovedPath.Kind])] = [(when, route, [])]
+            var variants: [(when: ConditionExpression, route: ImportedRoute, paths: [RewrittenPath.Kind])] = [(when, route, [])]
             for change in changes {
                 variants = variants.flatMap { when, route, paths in
                     guard route.isForwarded || change.isForAnswers else { return [(when, route, paths)] }
@@ -195,14 +195,14 @@ struct HAProxyRules {
     // MARK: Rates
 
     /// The rate limit of a rule that denies clients with too many requests; nil for other rules.
-    private func limit(_ line: HAProxyLine, _ when: Expression) -> [Change]? {
+    private func limit(_ line: HAProxyLine, _ when: ConditionExpression) -> [Change]? {
         let names = ["deny", "tarpit", "reject", "silent-drop"].map { "http-request \($0)" }
         guard names.contains(line.name) || line.name.hasPrefix("tcp-request") else { return nil }
         let parts = if case .all(let parts) = when { parts } else { [when] }
         let unknown = parts.compactMap { if case .unknown(let text) = $0 { text } else { nil } }
         let others = parts.filter { if case .unknown = $0 { false } else { true } }
         guard !unknown.isEmpty, unknown.allSatisfy({ $0.contains(#/^(sc\d?_|src_|table_)/#) }),
-            !Expression.all(others).hasUnknown
+            !ConditionExpression.all(others).hasUnknown
         else {
             return nil
         }
@@ -216,7 +216,7 @@ struct HAProxyRules {
             return []
         }
         return [
-            Change(when: Expression.all(others).resolvedAlone, isGuard: true) { settings in
+            Change(when: ConditionExpression.all(others).resolvedAlone, isGuard: true) { settings in
                 // A route has one limit, so keep the stricter one.
                 if let other = settings["rate_limit"], other.rate < rate.rate { return }
                 settings["rate_limit"] = rate
@@ -235,7 +235,7 @@ struct HAProxyRules {
         let period = periods[table] ?? periods[section.name] ?? periods.values.sorted().first ?? "10s"
         let requests = match.output.2 == "gt" ? count : count - 1
         return [
-            "requests": .text("\(max(requests, 1))"), "per": Conversion.milliseconds.value([period]) ?? "10s",
+            "requests": .text("\(max(requests, 1))"), "per": ValueConversion.milliseconds.value([period]) ?? "10s",
             "key": key(ofTable: match.output.0, table: match.output.1),
         ]
     }
@@ -255,7 +255,7 @@ struct HAProxyRules {
         case .cookie(let name): return ["cookie": .text(name)]
         default: break
         }
-        if let name = HAProxyText.name(of: fetch, maps) { return .text("${\(name)}") }
+        if let name = HAProxyTemplate.name(of: fetch, maps) { return .text("${\(name)}") }
         remarks.add(.changed, line.text, at: line.place, "the client IP is used as the key instead")
         return "client_ip"
     }
@@ -263,7 +263,7 @@ struct HAProxyRules {
     // MARK: Local responses
 
     /// The route for a rule that responds directly, or nil for other rules.
-    private func answer(_ line: HAProxyLine) -> WrittenRoute? {
+    private func answer(_ line: HAProxyLine) -> ImportedRoute? {
         let words = line.words.prefix { $0 != "if" && $0 != "unless" }
         func value(_ name: String) -> String? {
             words.firstIndex(of: name).flatMap { words.indices.contains($0 + 1) ? words[$0 + 1] : nil }
@@ -305,10 +305,10 @@ struct HAProxyRules {
     ]
 
     /// The response that a rule defines inline.
-    private func answer(_ line: HAProxyLine, _ value: (String) -> String?, status: String) -> WrittenRoute {
-        var route = WrittenRoute.status(Int(status) ?? 403)
+    private func answer(_ line: HAProxyLine, _ value: (String) -> String?, status: String) -> ImportedRoute {
+        var route = ImportedRoute.status(Int(status) ?? 403)
         if let text = value("string") ?? value("lf-string") {
-            guard let body = value("string") ?? HAProxyText.template(text, maps) else {
+            guard let body = value("string") ?? HAProxyTemplate.template(text, maps) else {
                 return .unserved(remarks.add(.unserved, line.text, at: line.place, "unsupported sample fetch"))
             }
             route.target["respond.body"] = .text(body)
@@ -316,7 +316,7 @@ struct HAProxyRules {
         if let type = value("content-type") { route.target["respond.headers.content-type"] = .text(type) }
         var rest = line.words.prefix { $0 != "if" && $0 != "unless" }
         while let index = rest.firstIndex(of: "hdr"), index + 2 < rest.endIndex {
-            guard let text = HAProxyText.template(rest[index + 2], maps) else {
+            guard let text = HAProxyTemplate.template(rest[index + 2], maps) else {
                 return .unserved(remarks.add(.unserved, line.text, at: line.place, "unsupported sample fetch"))
             }
             route.target[["respond", "headers", rest[index + 1]]] = .text(text)
@@ -331,7 +331,7 @@ struct HAProxyRules {
     }
 }
 
-extension WrittenRoute {
+extension ImportedRoute {
     /// Replaces this route's action with a local response.
     fileprivate func answered(_ answer: Self) -> Self {
         var route = answer
@@ -340,9 +340,9 @@ extension WrittenRoute {
     }
 }
 
-extension Step {
+extension RoutingStep {
     /// The path rewrites of the step's routes.
-    fileprivate var newPaths: [MovedPath.Kind] {
+    fileprivate var newPaths: [RewrittenPath.Kind] {
         switch self {
         case .route(_, let route): [route.newPath].compactMap { $0 }
         case .group(_, let inner): inner.flatMap(\.newPaths)
@@ -354,7 +354,7 @@ extension Setting {
     /// The request rate that a limit allows, for comparing limits.
     fileprivate var rate: Double {
         let count = settings["requests"]?.text.flatMap(Double.init) ?? 0
-        let period = settings["per"]?.text.flatMap { ForeignQuantity.duration($0, unit: 1_000) } ?? 1_000
+        let period = settings["per"]?.text.flatMap { UnitConverter.duration($0, unit: 1_000) } ?? 1_000
         return count / Double(max(period, 1))
     }
 }

@@ -10,7 +10,7 @@ struct HAProxyServer {
     /// Options without a value.
     private(set) var flags: Set<String> = []
     /// Options that are not imported, or that behave differently.
-    private(set) var unknown: [(option: String, rule: Rule?)] = []
+    private(set) var unknown: [(option: String, rule: DirectiveRule?)] = []
     /// The tier of a backup, from 1; lower tiers serve first.
     var tier = 1
 
@@ -50,7 +50,7 @@ struct HAProxyServer {
     private mutating func take(_ words: ArraySlice<String>) {
         var words = words
         while let word = words.popFirst() {
-            guard let option = HAProxyTable.server[word] else {
+            guard let option = HAProxyKeywordTable.server[word] else {
                 if word.hasPrefix("no-") {
                     flags.remove(String(word.dropFirst(3)))
                 } else {
@@ -86,7 +86,7 @@ struct HAProxyServer {
         var settings = Settings()
         // Omit a name that only repeats the address.
         let host = address.split(separator: ":").first.map(String.init) ?? address
-        if isNamed, name != host, !address.hasPrefix("unix:") { settings["name"] = .text(Naming.name(name)) }
+        if isNamed, name != host, !address.hasPrefix("unix:") { settings["name"] = .text(NameSanitizer.name(name)) }
         settings["address"] = .text(address)
         if let weight = options["weight"].flatMap(Int.init), weight != 1 {
             settings["weight"] = .text("\(min(weight, 256))")

@@ -1,7 +1,7 @@
 import ApusConfiguration
 
 /// Translates HAProxy format strings into Apus templates.
-enum HAProxyText {
+enum HAProxyTemplate {
     /// Samples for which Apus has a variable.
     private static let names = [
         "src": "client_ip", "src_port": "client_port", "dst_port": "port", "path": "path", "query": "query",
@@ -78,7 +78,7 @@ enum HAProxyText {
     }
 
     /// Generates a map that derives the sample from another variable.
-    private static func made(_ fetch: HAProxyFetch, _ made: MadeMaps) -> String? {
+    private static func made(_ fetch: HAProxyFetch, _ made: GeneratedMaps) -> String? {
         switch fetch.name {
         case "ssl_fc": return made.name(of: "${scheme}", matching: "^https$", "1", else: "0", as: "ssl-fc")
         case "ssl_c_used", "ssl_fc_has_crt":
@@ -134,7 +134,7 @@ enum HAProxyText {
         }
         let flags = words.dropFirst(2).first?.contains("i") ?? false ? "(?i)" : ""
         let expression = words[0]
-        let groups = ExpressionGroups.count(in: expression)
+        let groups = RegexCaptureGroups.count(in: expression)
         let (before, behind) = (expression.hasPrefix("^") ? "" : "^(.*?)", expression.hasSuffix("$") ? "" : "(.*)$")
         let shift = before.isEmpty ? 0 : 1
         let target = words[1].replacing(#/\\(\d)/#) { "${\((Int($0.output.1) ?? 0) + shift)}" }

@@ -41,7 +41,7 @@ extension HAProxyRules {
     /// Translates an `http-request auth` rule that admits only the users of a `userlist`.
     ///
     /// Returns nil for other rules.
-    func passwords(_ line: HAProxyLine, _ when: Expression) -> [Change]? {
+    func passwords(_ line: HAProxyLine, _ when: ConditionExpression) -> [Change]? {
         guard line.name == "http-request auth" else { return nil }
         let when = when.withoutLoneParts
         let parts = if case .all(let parts) = when { parts } else { [when] }
@@ -53,7 +53,7 @@ extension HAProxyRules {
             known.append(text)
             return false
         }
-        guard known.count == 1, !Expression.all(others).hasUnknown,
+        guard known.count == 1, !ConditionExpression.all(others).hasUnknown,
             let match = known[0].wholeMatch(of: #/http_auth(?:_group)?\(([^)]+)\)(.*)/#)
         else { return nil }
         let groups = match.output.2.split(separator: " ").filter { !$0.hasPrefix("-") }.map(String.init)
@@ -64,7 +64,7 @@ extension HAProxyRules {
         if let index = line.words.firstIndex(of: "realm"), index + 1 < line.words.count {
             settings["realm"] = .text(line.words[index + 1])
         }
-        let asked = Expression.all(others).resolvedAlone
+        let asked = ConditionExpression.all(others).resolvedAlone
         return [
             Change(when: asked, isForAnswers: true, isGuard: true) { route in
                 var own = settings
@@ -79,7 +79,7 @@ extension HAProxyRules {
     }
 }
 
-extension Expression {
+extension ConditionExpression {
     /// Unwraps single-element lists, which single-line named ACLs produce.
     fileprivate var withoutLoneParts: Self {
         switch self {

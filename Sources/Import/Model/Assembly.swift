@@ -1,19 +1,19 @@
 import ApusConfiguration
 
 /// Flattens routing steps into the routes of one listener.
-struct Assembly {
+struct RouteAssembler {
     /// The listener's properties, used to resolve conditions.
-    let facts: Expression.Facts
+    let facts: ConditionExpression.ListenerInfo
     /// The listener's protocol.
     ///
     /// Connections that match no route are reset.
-    var kind = Site.Kind.http
+    var kind = ImportedConfig.Kind.http
     /// Collects remarks on routes that cannot be expressed.
-    let remarks: Remarks
+    let remarks: RemarkCollector
 
     /// The routes equivalent to the steps.
-    func routes(of steps: [Step]) -> [WrittenRoute] {
-        var routes: [WrittenRoute] = []
+    func routes(of steps: [RoutingStep]) -> [ImportedRoute] {
+        var routes: [ImportedRoute] = []
         // Requests that an earlier route matches never get to a later one.
         for route in self.routes(of: steps, within: .constant(true)) {
             let isFollowed = routes.contains { $0.match == route.match && $0.target["redirect.scheme"] == nil }
@@ -27,7 +27,7 @@ struct Assembly {
     }
 
     /// Removes trailing routes that duplicate the catch-all, and a catch-all that only returns the default 404.
-    private static func shortened(_ routes: [WrittenRoute]) -> [WrittenRoute] {
+    private static func shortened(_ routes: [ImportedRoute]) -> [ImportedRoute] {
         var routes = routes
         guard var last = routes.popLast() else { return [] }
         while let other = routes.last, last.match.isEmpty, other.target == last.target, other.settings == last.settings
@@ -35,14 +35,14 @@ struct Assembly {
             last.comments = other.comments + last.comments
             routes.removeLast()
         }
-        let isNothing = last.match.isEmpty && last.comments.isEmpty && last.target == WrittenRoute.status(404).target
+        let isNothing = last.match.isEmpty && last.comments.isEmpty && last.target == ImportedRoute.status(404).target
         return isNothing && last.settings.isEmpty && !routes.isEmpty ? routes : routes + [last]
     }
 
-    private func routes(of steps: [Step], within context: Expression) -> [WrittenRoute] {
+    private func routes(of steps: [RoutingStep], within context: ConditionExpression) -> [ImportedRoute] {
         var requirement = context
-        var routes: [WrittenRoute] = []
-        var last: [WrittenRoute] = []
+        var routes: [ImportedRoute] = []
+        var last: [ImportedRoute] = []
         let steps = steps.flatMap(apart)
         for (index, step) in steps.enumerated() {
             guard case .route(let condition, let route) = step else {
@@ -55,7 +55,7 @@ struct Assembly {
             // Connections are proxied or reset; they cannot get an HTTP response.
             if kind != .http, !route.isForwarded, !route.refuses { continue }
             let isTurnedRound = kind != .http && route.refuses
-            let both = Expression.all([requirement, when])
+            let both = ConditionExpression.all([requirement, when])
             // For a single condition the order of the routes is changed below, which is easier to read than a negated expression.
             let isOne = if case .condition = when { true } else { false }
             if !isTurnedRound,
@@ -78,8 +78,8 @@ struct Assembly {
     }
 
     /// Distributes a group's condition over its steps if the condition cannot be expressed alone.
-    private func apart(_ step: Step) -> [Step] {
-        guard case .group(let condition, let inner) = step, Matcher().matches(condition.resolved(facts)) == nil else {
+    private func apart(_ step: RoutingStep) -> [RoutingStep] {
+        guard case .group(let condition, let inner) = step, MatchBuilder().matches(condition.resolved(facts)) == nil else {
             return [step]
         }
         return inner.flatMap(apart).map { step in
@@ -91,7 +91,7 @@ struct Assembly {
     }
 
     /// Whether one of the steps matches all requests.
-    private func isExhaustive(_ steps: ArraySlice<Step>) -> Bool {
+    private func isExhaustive(_ steps: ArraySlice<RoutingStep>) -> Bool {
         steps.contains { step in
             switch step {
             case .route(let when, _): when.resolved(facts) == .constant(true)
@@ -101,10 +101,10 @@ struct Assembly {
     }
 
     /// One copy of the route per match that the condition needs, or nil if it cannot be expressed.
-    private func written(_ route: WrittenRoute, when: Expression, writesOpposites: Bool = false) -> [WrittenRoute]? {
+    private func written(_ route: ImportedRoute, when: ConditionExpression, writesOpposites: Bool = false) -> [ImportedRoute]? {
         // An authenticated route must cover the whole prefix, or a later route would serve part of it unauthenticated.
-        let isGuarded = Repair.guards.contains { route.settings[$0].map { $0 != "off" } ?? false }
-        let matcher = Matcher(
+        let isGuarded = ImportSanitizer.guards.contains { route.settings[$0].map { $0 != "off" } ?? false }
+        let matcher = MatchBuilder(
             refuses: route.refuses || isGuarded && !when.resolved(facts).hasUnknown,
             writesOpposites: writesOpposites
         )
@@ -119,10 +119,10 @@ struct Assembly {
     }
 
     /// Replaces a route whose condition cannot be expressed with a 501 for every request it might match.
-    private func unserved(_ route: WrittenRoute, when: Expression, _ requirement: Expression) -> [WrittenRoute] {
+    private func unserved(_ route: ImportedRoute, when: ConditionExpression, _ requirement: ConditionExpression) -> [ImportedRoute] {
         guard let origin = route.origin else { return [] }
         let advice = "its conditions cannot be written as a match; add a route by hand"
-        let answer = WrittenRoute.unserved(remarks.add(.unserved, origin.directive, at: origin.place, advice))
+        let answer = ImportedRoute.unserved(remarks.add(.unserved, origin.directive, at: origin.place, advice))
         guard kind == .http else { return [answer] }
         return written(answer, when: when, writesOpposites: true)
             ?? written(answer, when: requirement, writesOpposites: true) ?? [answer]

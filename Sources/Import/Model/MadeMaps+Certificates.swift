@@ -2,7 +2,7 @@ import ApusConfiguration
 
 // Apus configures client certificates per listener; other proxies do so per virtual host.
 
-extension MadeMaps {
+extension GeneratedMaps {
     /// The name of a map that yields `SUCCESS` for clients with a certificate and `NONE` otherwise.
     ///
     /// Clients with an invalid certificate have already been rejected.
@@ -11,7 +11,7 @@ extension MadeMaps {
     }
 
     /// The step that denies clients without a certificate.
-    func refusingWithoutCertificate(status: Int) -> Step {
+    func refusingWithoutCertificate(status: Int) -> RoutingStep {
         .route(.condition(.map(verification), [.exact("NONE")]), .status(status))
     }
 }

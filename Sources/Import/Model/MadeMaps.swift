@@ -1,13 +1,13 @@
 import ApusConfiguration
 
 /// Maps generated for imported templates and conditions.
-final class MadeMaps {
+final class GeneratedMaps {
     private(set) var all: [String: Settings] = [:]
 
     /// The name of the map with these settings, creating the map if needed.
     func name(of settings: Settings, _ wanted: String) -> String {
         if let known = all.first(where: { $0.value == settings }) { return known.key }
-        let name = Naming.free(wanted, taken: all.keys)
+        let name = NameSanitizer.free(wanted, taken: all.keys)
         all[name] = settings
         return name
     }
@@ -32,7 +32,7 @@ final class MadeMaps {
 }
 
 /// Finds the capture groups of a regex.
-enum ExpressionGroups {
+enum RegexCaptureGroups {
     /// The named groups and their numbers.
     static func names(in expression: String) -> [(name: String, number: Int)] {
         all(in: expression).enumerated().compactMap { index, name in name.map { ($0, index + 1) } }

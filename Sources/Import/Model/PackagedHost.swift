@@ -22,10 +22,10 @@ package struct PackagedHost: Sendable {
     /// Copies the host's node settings into the configuration and assigns shared systemd sockets to its listeners.
     ///
     /// Returns the commands to run before the configuration can be used.
-    func join(_ site: inout Site, _ surroundings: any Surroundings) -> [String] {
+    func join(_ site: inout ImportedConfig, _ surroundings: any ConfigurationEnvironment) -> [String] {
         for file in self.files {
             guard let bytes = try? surroundings.bytes(of: file),
-                let document = try? Document.read(bytes, file: file), !document.entries.isEmpty
+                let document = try? YAMLDocument.read(bytes, file: file), !document.entries.isEmpty
             else { continue }
             for section in Self.sections { site.settings[section] = document[section].map(Setting.init) }
             site.comments.append("Node settings are copied from \(file).")
@@ -39,7 +39,7 @@ package struct PackagedHost: Sendable {
         return commands
     }
 
-    private func shareSockets(_ site: inout Site) -> [String] {
+    private func shareSockets(_ site: inout ImportedConfig) -> [String] {
         var commands: [String] = []
         var taken = Set(site.listeners.compactMap { $0.settings["socket"]?.text })
         let others = site.listeners.indices.filter {
@@ -51,7 +51,7 @@ package struct PackagedHost: Sendable {
             let usual = address.hasSuffix(":443") ? "https" : "http"
             let reserved = taken.union(["http", "https", "health"])
             let name =
-                taken.contains(usual) ? Naming.free(site.listeners[index].name, taken: reserved) : usual
+                taken.contains(usual) ? NameSanitizer.free(site.listeners[index].name, taken: reserved) : usual
             taken.insert(name)
             site.listeners[index].settings["socket"] = .text(name)
             let isHeld = self.sockets[name].map { address.hasSuffix(":443") || $0.contains { $0.text == address } }
@@ -63,7 +63,7 @@ package struct PackagedHost: Sendable {
 
 extension Setting {
     /// Copies a value verbatim from an Apus configuration file.
-    fileprivate init(_ document: Document) {
+    fileprivate init(_ document: YAMLDocument) {
         switch document.value {
         case .text(let text): self = .text(text)
         case .list(let elements): self = .list(elements.map(Self.init))

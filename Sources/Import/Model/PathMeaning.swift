@@ -1,20 +1,20 @@
 import ApusConfiguration
 
 /// The parts of the original path that a route's templates reference, independent of its final match.
-struct PathMeaning: Equatable {
+struct PathCaptures: Equatable {
     /// The regex that defines `${1}` and so on, if any.
     var groups: String?
     /// The prefix that `path_prefix` of `rewrite` or `redirect` replaces, if any.
     var prefix: String?
 }
 
-extension WrittenRoute {
+extension ImportedRoute {
     /// Keeps capture references and prefix rewrites correct when the match is narrower than in the source.
     mutating func keepMeaning() {
         let groups = hasGroups ? meaning.groups : nil
         if let prefix = meaning.prefix {
             // The expression with the other groups comes first.
-            let number = groups.map { ExpressionGroups.count(in: $0) + 1 } ?? 1
+            let number = groups.map { RegexCaptureGroups.count(in: $0) + 1 } ?? 1
             for path in [["rewrite"], ["redirect"]] { keepPrefix(prefix, at: path, asGroup: number) }
         }
         guard let groups else { return }
@@ -34,7 +34,7 @@ extension WrittenRoute {
             settings["rewrite.path"] = .text(new + "${1}")
             return meaning.groups = Pattern.escaped(old) + "(.*)"
         }
-        settings["rewrite.path_prefix"] = .text(Matcher.withoutFinalSlash(new))
+        settings["rewrite.path_prefix"] = .text(MatchBuilder.withoutFinalSlash(new))
         meaning.prefix = old
     }
 
@@ -52,10 +52,10 @@ extension WrittenRoute {
         let isRedirect = section == ["redirect"]
         func value(_ key: String) -> Setting? { isRedirect ? target[section + [key]] : settings[section + [key]] }
         guard let new = value("path_prefix")?.text else { return }
-        let old = Matcher.withoutFinalSlash(old)
+        let old = MatchBuilder.withoutFinalSlash(old)
         func longer(_ path: String) -> String {
             let rest = path.dropFirst(old == "/" ? 0 : old.count)
-            return rest.isEmpty ? new : Matcher.withoutFinalSlash(new == "/" ? "" : new) + rest
+            return rest.isEmpty ? new : MatchBuilder.withoutFinalSlash(new == "/" ? "" : new) + rest
         }
         var (prefix, path): (String?, String?) = (nil, nil)
         switch match.path {
@@ -66,7 +66,7 @@ extension WrittenRoute {
             let start = old == "/" ? "" : Pattern.escaped(old)
             let groups = "\(start)/*(.*)"
             match.path = .expression("(?=(?:\(groups))$)(?:\(expression))")
-            path = (new == "/" ? "" : Matcher.withoutFinalSlash(new)) + "/${\(number)}"
+            path = (new == "/" ? "" : MatchBuilder.withoutFinalSlash(new)) + "/${\(number)}"
         }
         for (key, text) in [("path_prefix", prefix), ("path", path)] {
             let setting = text.map { Setting.text($0) }

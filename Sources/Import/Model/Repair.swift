@@ -3,16 +3,16 @@ import ApusConfiguration
 /// Removes settings that Apus would reject, so that the imported configuration loads.
 ///
 /// Other proxies accept values that Apus does not, such as unusual names and larger numbers.
-struct Repair {
-    let surroundings: any Surroundings
+struct ImportSanitizer {
+    let surroundings: any ConfigurationEnvironment
     let checkRegex: (String) -> String?
-    let remarks: Remarks
+    let remarks: RemarkCollector
     /// The first input file, cited in remarks whose directive is unknown.
     let file: String
     private static let rounds = 8
 
     /// Removes invalid settings and returns the remaining errors.
-    func mend(_ site: inout Site) -> [String] {
+    func mend(_ site: inout ImportedConfig) -> [String] {
         for _ in 0..<Self.rounds {
             let errors = errors(in: site)
             // Later errors of a list are handled first, so that the indices in the others stay right.
@@ -23,10 +23,10 @@ struct Repair {
         return errors(in: site).map(\.description)
     }
 
-    private func errors(in site: Site) -> [ConfigurationError] {
+    private func errors(in site: ImportedConfig) -> [ConfigurationError] {
         do throws(ConfigurationErrors) {
             _ = try Configuration.load(
-                yaml: Writer.text(of: site),
+                yaml: YAMLWriter.text(of: site),
                 file: "",
                 surroundings: surroundings,
                 checkRegex: checkRegex
@@ -38,10 +38,10 @@ struct Repair {
     }
 
     private func comment(_ error: ConfigurationError) -> String {
-        remarks.add(.missing, error.path, at: Place(file: file, line: 1), error.message)
+        remarks.add(.missing, error.path, at: FilePosition(file: file, line: 1), error.message)
     }
 
-    private func take(_ error: ConfigurationError, outOf site: inout Site) {
+    private func take(_ error: ConfigurationError, outOf site: inout ImportedConfig) {
         for index in site.listeners.indices {
             let path = "listeners.\(site.listeners[index].name)"
             guard let rest = Self.rest(of: error.path, below: path) else { continue }
@@ -60,7 +60,7 @@ struct Repair {
         take(error.path, outOf: &site.settings)
     }
 
-    private func take(_ error: ConfigurationError, _ rest: String, outOf listener: inout Site.Listener) {
+    private func take(_ error: ConfigurationError, _ rest: String, outOf listener: inout ImportedConfig.Listener) {
         guard rest.hasPrefix("routes["), let end = rest.firstIndex(of: "]"),
             let index = Int(rest[rest.index(rest.startIndex, offsetBy: 7)..<end]),
             listener.routes.indices.contains(index)
@@ -74,7 +74,7 @@ struct Repair {
             let tls = listener.settings["tls"]
             take(rest, outOf: &listener.settings)
             if let tls, listener.settings["tls.certificates"]?.elements.isEmpty ?? true {
-                remarks.add(.refused, error.path, at: Place(file: file, line: 1), listener.closure)
+                remarks.add(.refused, error.path, at: FilePosition(file: file, line: 1), listener.closure)
                 listener.close(without: tls)
             }
             // A listener that loses its authentication denies all requests.
@@ -99,11 +99,11 @@ struct Repair {
             }
             route.match.remove(key)
         } else if ["pool", "pools", "redirect", "respond", "files"].contains(where: key.hasPrefix) {
-            route.target = WrittenRoute.status(501).target
+            route.target = ImportedRoute.status(501).target
             route.settings = Settings()
         } else {
             // A route that loses its authentication denies all requests.
-            if Self.guards.contains(where: key.hasPrefix) { route.target = WrittenRoute.status(403).target }
+            if Self.guards.contains(where: key.hasPrefix) { route.target = ImportedRoute.status(403).target }
             take(key, outOf: &route.settings)
         }
         route.comments.append(comment)
@@ -111,10 +111,10 @@ struct Repair {
     }
 
     /// Removes an invalid condition from an HTTP route without letting its requests fall through.
-    private func take(_ error: ConfigurationError, _ key: String, ofRoute index: Int, _ routes: inout [WrittenRoute]) {
+    private func take(_ error: ConfigurationError, _ key: String, ofRoute index: Int, _ routes: inout [ImportedRoute]) {
         var route = routes[index]
-        let origin = route.origin ?? .init(directive: error.path, place: Place(file: file, line: 1))
-        func tell(_ kind: Remark.Kind) -> String {
+        let origin = route.origin ?? .init(directive: error.path, place: FilePosition(file: file, line: 1))
+        func tell(_ kind: ImportRemark.Kind) -> String {
             remarks.add(kind, origin.directive, at: origin.place, "\(key): \(error.message)")
         }
         let host = key.wholeMatch(of: #/match\.host\[(\d+)\]/#).flatMap { Int($0.output.1) }
@@ -129,7 +129,7 @@ struct Repair {
         } else {
             route.match.remove(key)
             route.comments.append(tell(route.refuses && route.target["respond.status"] != "501" ? .refused : .unserved))
-            if !route.refuses { (route.target, route.settings) = (WrittenRoute.status(501).target, Settings()) }
+            if !route.refuses { (route.target, route.settings) = (ImportedRoute.status(501).target, Settings()) }
         }
         routes[index] = route
     }
@@ -139,9 +139,9 @@ struct Repair {
         _ error: ConfigurationError,
         _ key: String,
         ofStreamRoute index: Int,
-        _ listener: inout Site.Listener
+        _ listener: inout ImportedConfig.Listener
     ) {
-        let origin = listener.routes[index].origin ?? .init(directive: error.path, place: Place(file: file, line: 1))
+        let origin = listener.routes[index].origin ?? .init(directive: error.path, place: FilePosition(file: file, line: 1))
         let problem = "\(key): \(error.message)"
         let name = key.wholeMatch(of: #/match\.sni\[(\d+)\]/#).flatMap { Int($0.output.1) }
         let names = listener.routes[index].match.serverNames

@@ -1,6 +1,6 @@
 import ApusConfiguration
 
-extension Site {
+extension ImportedConfig {
     /// Adds comments on how Apus treats headers and paths differently, where that affects the imported routes.
     mutating func tellCommonDifferences() {
         let listeners = self.listeners.filter { $0.kind == .http }

@@ -2,9 +2,9 @@ import ApusConfiguration
 
 // Handles certificates and other files that are missing on this host and would prevent loading.
 
-extension Site {
+extension ImportedConfig {
     /// Replaces settings whose files do not exist with comments.
-    mutating func leaveOutMissingFiles(_ surroundings: any Surroundings, _ remarks: Remarks, of place: Place) {
+    mutating func leaveOutMissingFiles(_ surroundings: any ConfigurationEnvironment, _ remarks: RemarkCollector, of place: FilePosition) {
         for index in listeners.indices {
             for key in ["certificates", "client_certificates"] {
                 guard let value = listeners[index].settings["tls.\(key)"] else { continue }
@@ -59,7 +59,7 @@ extension Site {
     }
 }
 
-extension Site.Pool {
+extension ImportedConfig.Pool {
     /// No CA issues a certificate for this name.
     private static let nobody: Setting = "ca-missing.invalid"
 
@@ -83,7 +83,7 @@ extension Site.Pool {
     }
 }
 
-extension Site.Listener {
+extension ImportedConfig.Listener {
     /// The message for a listener that is disabled because its TLS settings are unusable.
     var closure: String { kind == .http ? "\(name) returns 503 for all requests" : "nothing listens for \(name)" }
 
@@ -96,14 +96,14 @@ extension Site.Listener {
         let remedy = kind == .http ? "; or give the listener this key, and delete its first route" : ", which adds"
         comments += [
             "CERTIFICATE MISSING: \(closure). Put the files on this host and import again\(remedy):",
-            "tls: \(Writer.flow(tls))",
+            "tls: \(YAMLWriter.flow(tls))",
         ]
         guard kind == .http else { return routes = [] }
-        var refusal = WrittenRoute.status(503, comments: ["Keeps the site from being served without TLS."])
-        let everybody = Expression.condition(.client, ["0.0.0.0/0", "::/0", "unix"].map { .exact($0) })
-        refusal.match = Matcher().matches(everybody)?.first ?? Match()
+        var refusal = ImportedRoute.status(503, comments: ["Keeps the site from being served without TLS."])
+        let everybody = ConditionExpression.condition(.client, ["0.0.0.0/0", "::/0", "unix"].map { .exact($0) })
+        refusal.match = MatchBuilder().matches(everybody)?.first ?? Match()
         // Never prompt for a password over plaintext.
-        if let key = Repair.guards.first(where: { settings[$0] != nil }) { refusal.settings[key] = "off" }
+        if let key = ImportSanitizer.guards.first(where: { settings[$0] != nil }) { refusal.settings[key] = "off" }
         routes.insert(refusal, at: 0)
     }
 
@@ -135,7 +135,7 @@ extension Site.Listener {
 
 extension Setting {
     /// The value with absolute paths in place of relative ones.
-    fileprivate func withAbsolutePaths(_ surroundings: any Surroundings) -> Setting {
+    fileprivate func withAbsolutePaths(_ surroundings: any ConfigurationEnvironment) -> Setting {
         switch self {
         case .text(let path) where path.hasPrefix("/") || !path.contains("."): self
         case .text(let path): .text(surroundings.identity(of: path))

@@ -2,7 +2,7 @@ import ApusConfiguration
 
 // Completes the import: a configuration needs at least one listener, one pool and one backend.
 
-extension Site {
+extension ImportedConfig {
     /// The backend address for a snippet that defines no backends.
     private static let placeholder = "127.0.0.1:8000"
     /// An address at which nothing ever listens.
@@ -23,7 +23,7 @@ extension Site {
     ///
     /// Input without listeners is treated as a snippet and gets placeholders. A complete configuration never gains a
     /// port or backend that the source did not specify.
-    mutating func finish(_ remarks: Remarks) {
+    mutating func finish(_ remarks: RemarkCollector) {
         let isPart = listeners.isEmpty && !hasListeners
         hasListeners = !isPart
         for name in listeners.flatMap({ $0.routes.flatMap(\.pools) }) { _ = pool(named: name) }
@@ -66,17 +66,17 @@ extension Site {
     }
 
     /// Replaces routes to pools without backends with a 501.
-    private mutating func answerForMissingPools(_ remarks: Remarks) {
+    private mutating func answerForMissingPools(_ remarks: RemarkCollector) {
         let missing = Set(pools.filter { $0.settings["backends"] == nil }.map(\.name))
         for listener in listeners.indices {
             for index in listeners[listener].routes.indices.reversed() {
                 let route = listeners[listener].routes[index]
                 guard let name = route.pools.first(where: missing.contains) else { continue }
-                let place = route.origin?.place ?? Place(file: "-", line: 1)
+                let place = route.origin?.place ?? FilePosition(file: "-", line: 1)
                 let advice = "the source defines no backends for this pool: add the pool and route to it"
                 let comment = remarks.add(.unserved, "pool \(name)", at: place, advice)
                 if listeners[listener].kind == .http {
-                    var answer = WrittenRoute.unserved(comment)
+                    var answer = ImportedRoute.unserved(comment)
                     (answer.match, answer.origin) = (route.match, route.origin)
                     answer.comments = route.comments + answer.comments
                     listeners[listener].routes[index] = answer

@@ -3,14 +3,14 @@ import ApusConfiguration
 // Handles downstream proxies that terminate TLS and send X-Forwarded-Proto. The source products trust that header from
 // any client.
 
-extension Site {
+extension ImportedConfig {
     /// The networks in which downstream proxies usually run.
     static let usualFronts: Setting = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "127.0.0.0/8", "fc00::/7"]
 
     /// Sets `trusted_proxies` if routes or backends depend on forwarded headers.
     ///
     /// `program`: The source product's name, for the generated comment.
-    mutating func trustFronts(_ remarks: Remarks, of program: String) {
+    mutating func trustFronts(_ remarks: RemarkCollector, of program: String) {
         for index in listeners.indices where listeners[index].kind == .http {
             let listener = listeners[index]
             let isTold = ["trusted_proxies", "accept_proxy"].contains { listener.settings[$0] != nil }
@@ -30,7 +30,7 @@ extension Site {
     }
 
     /// Whether the route matches on X-Forwarded-* headers or passes their values to backends.
-    private func dependsOnFronts(_ route: WrittenRoute) -> Bool {
+    private func dependsOnFronts(_ route: ImportedRoute) -> Bool {
         func isFronts(_ field: String) -> Bool {
             field.hasPrefix("x-forwarded-") && field != "x-forwarded-client-cert"
         }
@@ -43,16 +43,16 @@ extension Site {
     }
 }
 
-extension WrittenRoute {
+extension ImportedRoute {
     /// Reports that X-Forwarded-* headers are not trusted.
-    fileprivate mutating func tellFronts(_ remarks: Remarks) {
+    fileprivate mutating func tellFronts(_ remarks: RemarkCollector) {
         guard target["redirect.scheme"] != "https", let origin else { return }
         let advice = "X-Forwarded-* headers are accepted only from trusted proxies: set trusted_proxies"
         comments.append(remarks.add(.changed, origin.directive, at: origin.place, advice))
     }
 
     /// Replaces an HTTPS redirect with a 501, because it would loop behind an untrusted proxy that terminates TLS.
-    fileprivate mutating func endCircle(_ remarks: Remarks) {
+    fileprivate mutating func endCircle(_ remarks: RemarkCollector) {
         guard target["redirect.scheme"] == "https", let origin else { return }
         let advice = "set trusted_proxies to the downstream proxy's addresses, and redirect: {scheme: https}"
         let answer = Self.unserved(remarks.add(.unserved, origin.directive, at: origin.place, advice))

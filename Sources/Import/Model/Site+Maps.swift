@@ -1,6 +1,6 @@
 import ApusConfiguration
 
-extension Site {
+extension ImportedConfig {
     /// Adds the maps that are referenced, directly or through other maps.
     mutating func add(maps: [String: Settings]) {
         var wanted = names(in: listeners.flatMap { $0.texts } + pools.flatMap { Setting.mapping($0.settings).texts })
@@ -19,7 +19,7 @@ extension Site {
     }
 }
 
-extension Site.Listener {
+extension ImportedConfig.Listener {
     /// All strings that may reference a map.
     fileprivate var texts: [String] {
         var texts: [String] = Setting.mapping(settings).texts

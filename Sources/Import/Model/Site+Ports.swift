@@ -2,7 +2,7 @@ import ApusConfiguration
 
 // HAProxy connects to a server without a port on the port that the client connected to.
 
-extension Site {
+extension ImportedConfig {
     /// Resolves relative server ports, creating one pool per listening port.
     mutating func resolvePorts() {
         for index in pools.indices where pools[index].asksClientsPort {
@@ -14,7 +14,7 @@ extension Site {
                 where listeners[listener].routes[route].pools.contains(pool.name) {
                     if names[port] == nil {
                         let isFirst = names.isEmpty
-                        let name = isFirst ? pool.name : Naming.free("\(pool.name)-\(port)", taken: pools.map(\.name))
+                        let name = isFirst ? pool.name : NameSanitizer.free("\(pool.name)-\(port)", taken: pools.map(\.name))
                         names[port] = name
                         if !isFirst {
                             pools.append(Pool(name: name, settings: pool.withPort(port), comments: pool.comments))
@@ -29,12 +29,12 @@ extension Site {
     }
 }
 
-extension Site.Listener {
+extension ImportedConfig.Listener {
     /// The listening port, or nil for a Unix socket.
     fileprivate var port: Int? { address.lastIndex(of: ":").flatMap { Int(address[address.index(after: $0)...]) } }
 }
 
-extension Site.Pool {
+extension ImportedConfig.Pool {
     fileprivate var asksClientsPort: Bool {
         Setting.mapping(settings).texts.contains { $0.contains(HAProxyServer.clientsPort) }
     }
@@ -59,7 +59,7 @@ extension Site.Pool {
     }
 }
 
-extension WrittenRoute {
+extension ImportedRoute {
     fileprivate mutating func rename(_ old: String, _ new: String) {
         if target["pool"]?.text == old { target["pool"] = .text(new) }
         guard case .list(let shares)? = target["pools"] else { return }

@@ -1,7 +1,7 @@
 import ApusConfiguration
 
 /// The Apus configuration that an import builds.
-struct Site {
+struct ImportedConfig {
     /// The listeners, in the files' order.
     var listeners: [Listener] = []
     /// The pools, in the files' order.
@@ -32,7 +32,7 @@ struct Site {
         /// The routes.
         ///
         /// The first match wins.
-        var routes: [WrittenRoute] = []
+        var routes: [ImportedRoute] = []
         /// Comments to write above the listener.
         var comments: [String] = []
     }
@@ -62,7 +62,7 @@ struct Site {
     /// Adds a comment that lists the defaults that were made explicit.
     mutating func tellDefaults(of program: String) {
         guard !defaults.isEmpty else { return }
-        let all = Writer.flow(.mapping(defaults)).dropFirst().dropLast()
+        let all = YAMLWriter.flow(.mapping(defaults)).dropFirst().dropLast()
         comments.append("Set to match \(program)'s defaults; remove if not needed: \(all)")
     }
 
@@ -75,7 +75,7 @@ struct Site {
 }
 
 /// Makes names that Apus accepts.
-enum Naming {
+enum NameSanitizer {
     /// The closest valid Apus name.
     static func name(_ text: String) -> String {
         let plain = text.map { $0.isASCII && ($0.isLetter || $0.isNumber || "._-".contains($0)) ? $0 : "-" }

@@ -1,7 +1,7 @@
 import ApusConfiguration
 
 /// A route in the generated configuration.
-struct WrittenRoute: Equatable {
+struct ImportedRoute: Equatable {
     var match = Match()
     /// The action: `files`, `pool`, `pools`, `redirect` or `respond`.
     var target: Settings
@@ -12,12 +12,12 @@ struct WrittenRoute: Equatable {
     /// The source directive.
     var origin: Origin?
     /// The parts of the original path that templates and rewrites reference.
-    var meaning = PathMeaning()
+    var meaning = PathCaptures()
 
     /// A directive and its source position.
     struct Origin: Equatable {
         var directive: String
-        var place: Place
+        var place: FilePosition
     }
 
     static func pool(_ name: String) -> Self {
@@ -52,11 +52,11 @@ struct WrittenRoute: Equatable {
 }
 
 /// A node in the routing tree: a conditional route, or a group of steps that share a condition.
-indirect enum Step {
+indirect enum RoutingStep {
     /// Requests that meet the condition take the route.
-    case route(Expression, WrittenRoute)
+    case route(ConditionExpression, ImportedRoute)
     /// Requests that meet the condition take these steps.
     ///
     /// Those that none of the steps matches continue after the group.
-    case group(Expression, [Step])
+    case group(ConditionExpression, [RoutingStep])
 }

@@ -15,7 +15,7 @@ enum NginxCondition {
     }
 
     /// The expression for the text in the parentheses.
-    static func expression(_ directive: NginxDirective, in scope: NginxScope) -> Expression {
+    static func expression(_ directive: NginxDirective, in scope: NginxScope) -> ConditionExpression {
         let words = words(of: directive) ?? []
         switch words.count {
         case 1: return .not(either(words[0], in: scope) { value($0, isOneOf: ["", "0"], in: scope) })
@@ -26,11 +26,11 @@ enum NginxCondition {
     }
 
     /// The capture groups that the condition defines, or nil if it has none.
-    static func groups(of directive: NginxDirective, in scope: NginxScope) -> (groups: NginxScope.Groups, key: String)?
+    static func groups(of directive: NginxDirective, in scope: NginxScope) -> (groups: NginxScope.CaptureGroups, key: String)?
     {
         guard let words = words(of: directive), words.count == 3, ["~", "~*"].contains(words[1]),
             words[2].contains("("),
-            let key = NginxText(scope: scope).template(words[0])
+            let key = NginxTemplate(scope: scope).template(words[0])
         else { return nil }
         let pattern = Pattern(kind: .expression, text: words[2], ignoresCase: words[1] == "~*")
         if key == "${path}" { return (.path(pattern.expression), key) }
@@ -38,7 +38,7 @@ enum NginxCondition {
     }
 
     private static func comparison(_ source: String, _ sign: String, _ wanted: String, in scope: NginxScope)
-        -> Expression
+        -> ConditionExpression
     {
         guard let wanted = scope.certain(wanted), sign.count <= 3 else { return .unknown(source) }
         if sign.hasPrefix("!") { return .not(comparison(source, String(sign.dropFirst()), wanted, in: scope)) }
@@ -53,13 +53,13 @@ enum NginxCondition {
     }
 
     /// Applies a predicate to each value that a string with variables can expand to.
-    private static func either(_ source: String, in scope: NginxScope, _ holds: (String) -> Expression) -> Expression {
+    private static func either(_ source: String, in scope: NginxScope, _ holds: (String) -> ConditionExpression) -> ConditionExpression {
         let values = scope.possible(source)
         return values.count == 1 ? holds(values[0].text) : NginxVariable.folded(values, holds)
     }
 
     /// A condition that a string, which may contain variables, equals one of the values.
-    private static func value(_ text: String, isOneOf wanted: [String], in scope: NginxScope) -> Expression {
+    private static func value(_ text: String, isOneOf wanted: [String], in scope: NginxScope) -> ConditionExpression {
         return .any(
             wanted.map { wanted in
                 // In nginx a missing value is equal to an empty one.

@@ -5,7 +5,7 @@ struct NginxDirective: Hashable {
     var arguments: [String] = []
     /// The directives between its braces; nil for one that ends with a semicolon.
     var block: [NginxDirective]?
-    var place: Place
+    var place: FilePosition
 
     /// The first argument, or an empty string.
     var argument: String { arguments.first ?? "" }
@@ -19,7 +19,7 @@ struct NginxDirective: Hashable {
             || name == "rewrite" && ["permanent", "redirect"].contains(arguments.last)
     }
     /// The directive as the origin of a route.
-    var origin: WrittenRoute.Origin { WrittenRoute.Origin(directive: text, place: place) }
+    var origin: ImportedRoute.Origin { ImportedRoute.Origin(directive: text, place: place) }
 }
 
 /// Parses nginx's syntax.
@@ -67,7 +67,7 @@ struct NginxParser {
             case .open where words.isEmpty: throw failure("unexpected { without a directive name", line: line)
             case .semicolon, .open: break
             }
-            var directive = NginxDirective(name: words[0], place: Place(file: file, line: begin))
+            var directive = NginxDirective(name: words[0], place: FilePosition(file: file, line: begin))
             directive.arguments = Array(words.dropFirst())
             if token == .open {
                 if words[0].hasSuffix("_by_lua_block") {

@@ -1,7 +1,7 @@
 import ApusConfiguration
 
 /// An nginx `root` or `alias`, translated into a route's `files` settings.
-struct NginxFolder {
+struct NginxDocumentRoot {
     /// The `root` or `alias`.
     let directive: NginxDirective?
     /// The absolute path, without a final `/`.
@@ -48,12 +48,12 @@ struct NginxFolder {
         case (false, _), (true, .exact), (true, .expression):
             // Split after the last constant directory; the rest depends on the request.
             guard let slash = text.prefix(while: { $0 != "$" }).lastIndex(of: "/"),
-                let rest = NginxText(scope: scope).template(String(text[slash...]))
+                let rest = NginxTemplate(scope: scope).template(String(text[slash...]))
             else { return nil }
-            (folder, file) = (String(text[..<slash]), isAlias ? rest : Matcher.withoutFinalSlash(rest) + "${path}")
+            (folder, file) = (String(text[..<slash]), isAlias ? rest : MatchBuilder.withoutFinalSlash(rest) + "${path}")
         default: return nil
         }
-        self.path = Matcher.withoutFinalSlash(folder)
+        self.path = MatchBuilder.withoutFinalSlash(folder)
         let pages = scope.last("index")?.arguments ?? ["index.html"]
         index = pages.filter { !$0.contains("$") && !$0.hasPrefix("/") }
         guard !path.isEmpty, path != "/" else { return nil }
@@ -87,7 +87,7 @@ struct NginxFolder {
     }
 
     /// Rewrites the route's path to the file path within the directory.
-    func replacePath(of route: inout WrittenRoute) {
+    func replacePath(of route: inout ImportedRoute) {
         if let prefix {
             route.settings["rewrite.path_prefix"] = "/"
             route.meaning.prefix = prefix

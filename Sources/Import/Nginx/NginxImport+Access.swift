@@ -2,13 +2,13 @@ import ApusConfiguration
 
 // Imports access control.
 
-extension NginxImport {
+extension NginxImporter {
     /// The steps that deny unauthorized clients.
-    func access(in scope: NginxScope) -> [Step] {
-        var steps: [Step] = []
-        let isRefused = Expression.not(isAllowed(in: scope)).resolved(Expression.Facts())
+    func access(in scope: NginxScope) -> [RoutingStep] {
+        var steps: [RoutingStep] = []
+        let isRefused = ConditionExpression.not(isAllowed(in: scope)).resolved(ConditionExpression.ListenerInfo())
         if isRefused != .constant(false), !isEitherEnough(in: scope) {
-            var route = WrittenRoute.status(403)
+            var route = ImportedRoute.status(403)
             route.origin = rules(in: scope).last { $0.name == "deny" }?.origin
             route.settings = responseHeaders(in: scope, status: 403)
             route.settings["error_pages"] = errorPages(in: scope)["error_pages"]
@@ -17,7 +17,7 @@ extension NginxImport {
         // With `satisfy any`, other addresses are denied if no supported authentication remains.
         let mayAddressDo = scope.last("satisfy")?.argument == "any" && !steps.isEmpty
         if let guardian = guardian(in: scope, mayAddressDo: mayAddressDo) {
-            var route = WrittenRoute.status(403)
+            var route = ImportedRoute.status(403)
             route.origin = guardian.origin
             steps.append(.route(.constant(true), route))
         }
@@ -29,14 +29,14 @@ extension NginxImport {
     }
 
     /// The condition that the `allow` and `deny` rules admit the client IP.
-    func isAllowed(in scope: NginxScope) -> Expression {
-        rules(in: scope).reversed().reduce(Expression.constant(true)) { rest, rule in
+    func isAllowed(in scope: NginxScope) -> ConditionExpression {
+        rules(in: scope).reversed().reduce(ConditionExpression.constant(true)) { rest, rule in
             switch rule.name {
             case "allow": .any([Self.client(rule.argument), rest])
             case "deny": .all([.not(Self.client(rule.argument)), rest])
             default: rest
             }
-        }.resolved(Expression.Facts())
+        }.resolved(ConditionExpression.ListenerInfo())
     }
 
     /// An unsupported directive in effect that restricts access by something other than the client IP.
@@ -53,15 +53,15 @@ extension NginxImport {
         let names = Set(scope.levels.joined().map(\.name))
         return names.sorted().lazy.compactMap { name -> NginxDirective? in
             guard let last = scope.last(name), last.argument != "off",
-                case .refused? = NginxTable.rule(for: name)?.chosen(for: last.arguments)
+                case .refused? = NginxDirectiveTable.rule(for: name)?.chosen(for: last.arguments)
             else { return nil }
             return last
         }.first
     }
 
     /// Translates `limit_except GET { deny all; }`, which restricts all other methods.
-    private func methods(_ limit: NginxDirective, in scope: NginxScope) -> [Step] {
-        let others = Expression.not(limit.methods)
+    private func methods(_ limit: NginxDirective, in scope: NginxScope) -> [RoutingStep] {
+        let others = ConditionExpression.not(limit.methods)
         let rules = (limit.block ?? []).filter { !$0.name.hasPrefix("auth_") }
         return access(in: NginxScope(levels: [rules])).map { step in
             guard case .route(let when, var route) = step else { return step }
@@ -70,24 +70,24 @@ extension NginxImport {
         }
     }
 
-    private static func client(_ network: String) -> Expression {
+    private static func client(_ network: String) -> ConditionExpression {
         switch network {
         case "all": .constant(true)
         case "unix:": .condition(.client, [.exact("unix")])
-        default: .condition(.client, [.exact(Network.written(network))])
+        default: .condition(.client, [.exact(CIDRNotation.written(network))])
         }
     }
 }
 
 extension NginxDirective {
     /// The requests with a method that a `limit_except` names; GET includes HEAD.
-    var methods: Expression {
+    var methods: ConditionExpression {
         .condition(.method, (arguments + (arguments.contains("GET") ? ["HEAD"] : [])).map { .exact($0) })
     }
 }
 
 /// Helpers for networks in CIDR notation.
-enum Network {
+enum CIDRNotation {
     /// The length of a network's prefix.
     static func length(_ text: String) -> Int {
         text.split(separator: "/").dropFirst().first.flatMap { Int($0) } ?? (text.contains(":") ? 128 : 32)

@@ -2,7 +2,7 @@ import ApusConfiguration
 
 // Imports response settings: error pages, compression, and Location and cookie rewriting.
 
-extension NginxImport {
+extension NginxImporter {
     /// A route's response settings.
     ///
     /// `rewritesHost`: Whether the backend receives a different Host than the client sent.
@@ -62,7 +62,7 @@ extension NginxImport {
         }
         // Fall back to the default root of Debian's nginx.
         let root = scope.entering(block).last("root")?.argument ?? "/usr/share/nginx/html"
-        return root.hasPrefix("/") && !root.contains("$") ? Matcher.withoutFinalSlash(root) + page : nil
+        return root.hasPrefix("/") && !root.contains("$") ? MatchBuilder.withoutFinalSlash(root) + page : nil
     }
 
     // MARK: Compression
@@ -76,11 +76,11 @@ extension NginxImport {
         let types = scope.last("gzip_types")?.arguments ?? []
         if types.contains("*") {
             settings["types"] = "*/*"
-        } else if !types.allSatisfy(Answers.Compression.isText) {
+        } else if !types.allSatisfy(ResponseSettings.Compression.isText) {
             settings["types"] = .list((["text/html"] + types.filter { $0 != "text/html" }).map { .text($0) })
         }
-        if let size = scope.last("gzip_min_length").flatMap({ ForeignQuantity.size($0.argument) }), size != 1_024 {
-            settings["min_size"] = .text(ForeignQuantity.written(bytes: size))
+        if let size = scope.last("gzip_min_length").flatMap({ UnitConverter.size($0.argument) }), size != 1_024 {
+            settings["min_size"] = .text(UnitConverter.written(bytes: size))
         }
         if let level = scope.last("gzip_comp_level")?.argument, level != "1" { settings["level"] = .text(level) }
         return settings.isEmpty ? "true" : .mapping(settings)

@@ -3,9 +3,9 @@ import Base
 
 // Imports the content handler of a location.
 
-extension NginxImport {
+extension NginxImporter {
     /// The steps that deny unauthorized clients and send the rest to the content handler.
-    func content(of block: [NginxDirective], in scope: NginxScope, location: NginxLocation?) -> [Step] {
+    func content(of block: [NginxDirective], in scope: NginxScope, location: NginxLocation?) -> [RoutingStep] {
         let steps = asking(open(block, in: scope, location: location), in: scope)
         // Other methods may need a password, or have a backend of their own.
         guard let limit = scope.limit, let own = limit.block,
@@ -16,7 +16,7 @@ extension NginxImport {
     }
 
     /// The content steps without authentication.
-    private func open(_ block: [NginxDirective], in scope: NginxScope, location: NginxLocation?) -> [Step] {
+    private func open(_ block: [NginxDirective], in scope: NginxScope, location: NginxLocation?) -> [RoutingStep] {
         let steps = access(in: scope)
         if case .route(.constant(true), let route)? = steps.last, route.refuses { return steps }
         let handlers = block.filter { Self.handlers.contains($0.name) && $0.argument != "off" }
@@ -80,11 +80,11 @@ extension NginxImport {
     }
 
     /// A 501 step for static files that cannot be imported, or for an unsupported handler.
-    private func unserved(_ directive: NginxDirective) -> Step {
+    private func unserved(_ directive: NginxDirective) -> RoutingStep {
         let isFiles = ["root", "alias", "index", "try_files", "autoindex"].contains(directive.name)
         let reason = isFiles ? "Apus would serve other files" : "unsupported handler"
         let advice = "\(reason): keep it in nginx on a separate port and proxy to it"
-        var route = WrittenRoute.unserved(remarks.add(.unserved, directive.text, at: directive.place, advice))
+        var route = ImportedRoute.unserved(remarks.add(.unserved, directive.text, at: directive.place, advice))
         route.origin = directive.origin
         return .route(.constant(true), route)
     }
@@ -92,7 +92,7 @@ extension NginxImport {
     // MARK: Backends
 
     /// The routes for a `proxy_pass`: one per possible value of its variables.
-    private func proxied(_ directive: NginxDirective, in scope: NginxScope, location: NginxLocation?) -> [Step] {
+    private func proxied(_ directive: NginxDirective, in scope: NginxScope, location: NginxLocation?) -> [RoutingStep] {
         if let shares = split(directive, in: scope) { return [shares] }
         return scope.possible(directive.argument).map { possible in
             guard let target = NginxTarget(possible.text, isCall: directive.name == "grpc_pass"),
@@ -102,7 +102,7 @@ extension NginxImport {
                 let comment = remarks.add(.unserved, directive.text, at: directive.place, advice)
                 return .route(possible.when, .unserved(comment))
             }
-            var route = WrittenRoute.pool(pool)
+            var route = ImportedRoute.pool(pool)
             route.origin = directive.origin
             route.settings = settings(in: scope, target: target, pool: pool)
             if case .path(let expression)? = scope.groups { route.meaning.groups = expression }
@@ -115,7 +115,7 @@ extension NginxImport {
     }
 
     /// Translates `split_clients` into weighted pools.
-    private func split(_ directive: NginxDirective, in scope: NginxScope) -> Step? {
+    private func split(_ directive: NginxDirective, in scope: NginxScope) -> RoutingStep? {
         let splits = scope.levels.joined().filter { $0.name == "split_clients" && $0.arguments.count == 2 }
         guard let split = splits.last(where: { directive.argument.contains($0.arguments[1]) }) else { return nil }
         var rest = 10_000
@@ -131,13 +131,13 @@ extension NginxImport {
             shares.append(["pool": .text(pool), "weight": .text("\(weight)")])
             settings = self.settings(in: scope, target: target, pool: nil)
         }
-        var route = WrittenRoute(target: Settings())
+        var route = ImportedRoute(target: Settings())
         route.target["pools"] = .list(shares)
         let key = split.argument
         if key.contains("remote_addr") { route.target["split_key"] = "client_ip" }
         if let cookie = key.wholeMatch(of: #/\$\{?cookie_(\w+)\}?/#) {
             route.target["split_key.cookie"] = .text(String(cookie.output.1))
-        } else if route.target["split_key"] == nil, let text = NginxText(scope: scope).key(key) {
+        } else if route.target["split_key"] == nil, let text = NginxTemplate(scope: scope).key(key) {
             route.target["split_key"] = .text(text)
         }
         settings["rewrite.host"] = nil
@@ -149,7 +149,7 @@ extension NginxImport {
     ///
     /// `isVerbatim`: Whether nginx uses the URI as is, which it does if the URL contains variables.
     private func rewrite(
-        _ route: inout WrittenRoute,
+        _ route: inout ImportedRoute,
         to path: String,
         isWhole: Bool,
         location: NginxLocation?,
@@ -168,7 +168,7 @@ extension NginxImport {
             if path.hasSuffix("$request_uri") {
                 (path, hasQuery) = (path.dropLast("$request_uri".count) + "$uri", true)
             }
-            guard let text = NginxText(scope: scope).template(path) else { return }
+            guard let text = NginxTemplate(scope: scope).template(path) else { return }
             let parts = text.split(separator: "?", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
             if parts[0] != "${path}" { route.settings["rewrite.path"] = .text(parts[0]) }
             if !hasQuery, isWhole { route.settings["rewrite.query"] = .text(parts.count == 2 ? parts[1] : "") }

@@ -2,7 +2,7 @@ import ApusConfiguration
 
 // Imports request and response headers.
 
-extension NginxImport {
+extension NginxImporter {
     /// Headers that Apus sets automatically, with the equivalent nginx values.
     private static let ownFields: [String: Set<String>] = [
         "x-real-ip": ["$remote_addr", "$realip_remote_addr", "$http_x_real_ip"],
@@ -34,7 +34,7 @@ extension NginxImport {
                 Self.keep(name, in: &settings)
             } else if name == "host" {
                 let keepsHost = ["$host", "$http_host", "$host:$server_port", "$server_name"].contains(value)
-                host = keepsHost ? nil : value == "$proxy_host" ? host : NginxText(scope: scope).template(value)
+                host = keepsHost ? nil : value == "$proxy_host" ? host : NginxTemplate(scope: scope).template(value)
             } else {
                 write(field, certain, to: &settings, in: scope)
             }
@@ -83,7 +83,7 @@ extension NginxImport {
             }
             return remove()
         }
-        if let text = NginxText(scope: scope).template(value) {
+        if let text = NginxTemplate(scope: scope).template(value) {
             // The auth service already sets this header.
             let isSame = text == "${header:\(name.lowercased())}"
             if isSame, !value.contains("$http_") { return }
@@ -112,7 +112,7 @@ extension NginxImport {
         let marked = value.replacing(#/\$\{?remote_user\}?/#) { _ in
             "$http_\(user.lowercased().replacing("-", with: "_"))"
         }
-        return NginxText(scope: scope).template(marked)
+        return NginxTemplate(scope: scope).template(marked)
     }
 
     // MARK: Responses
@@ -128,7 +128,7 @@ extension NginxImport {
         let isGood = status.map(Self.goodStatuses.contains)
         var good = Settings()
         for field in scope.all("add_header") where field.arguments.count >= 2 && !field.arguments[1].isEmpty {
-            guard let value = NginxText(scope: scope).template(field.arguments[1]) else {
+            guard let value = NginxTemplate(scope: scope).template(field.arguments[1]) else {
                 remarks.add(.missing, field.text, at: field.place, "unsupported variable")
                 continue
             }
@@ -200,7 +200,7 @@ extension NginxImport {
             settings.append([["expires": value]], to: ["response_rules"])
         } else {
             let age = ["epoch": "no-cache", "max": "max-age=315360000"][value.text ?? ""]
-            let seconds = ForeignQuantity.duration(expires.argument, unit: 1_000).map { "max-age=\($0 / 1_000)" }
+            let seconds = UnitConverter.duration(expires.argument, unit: 1_000).map { "max-age=\($0 / 1_000)" }
             settings.append([.text(age ?? seconds ?? "no-cache")], to: ["response_headers", "add", "Cache-Control"])
         }
     }
@@ -214,7 +214,7 @@ extension NginxImport {
         case "epoch", "max": return .text(expires.argument)
         case let time where time.hasPrefix("-"): return "epoch"
         case let time:
-            return ForeignQuantity.duration(time, unit: 1_000).map { .text(ForeignQuantity.long($0 / 1_000)) }
+            return UnitConverter.duration(time, unit: 1_000).map { .text(UnitConverter.long($0 / 1_000)) }
         }
     }
 

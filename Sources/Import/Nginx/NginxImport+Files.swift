@@ -2,13 +2,13 @@ import ApusConfiguration
 
 // Imports locations that serve static files.
 
-extension NginxImport {
+extension NginxImporter {
     /// The steps for a static file location, or nil if Apus would serve different files.
     ///
     /// `next`: The steps of the fallback location for missing files.
-    func files(in scope: NginxScope, location: NginxLocation?, next: [Step]? = nil) -> [Step]? {
-        guard var folder = NginxFolder(scope, path: path), let directive = folder.directive else { return nil }
-        var route = WrittenRoute(target: Settings())
+    func files(in scope: NginxScope, location: NginxLocation?, next: [RoutingStep]? = nil) -> [RoutingStep]? {
+        guard var folder = NginxDocumentRoot(scope, path: path), let directive = folder.directive else { return nil }
+        var route = ImportedRoute(target: Settings())
         if let next {
             guard next.count == 1, case .route(.constant(true), let other)? = next.first, other.target["pool"] != nil,
                 !other.changesPath, !folder.changesPath
@@ -25,7 +25,7 @@ extension NginxImport {
             route.settings = fileSettings(in: scope)
         }
         var steps = codeSteps(&folder, in: scope, location: location)
-        var rest = next == nil ? WrittenRoute.status(404) : route
+        var rest = next == nil ? ImportedRoute.status(404) : route
         if let tried = scope.tried {
             if let end = places(of: tried, in: &folder, scope, hasNext: next != nil) { rest.target = end.target }
             route.comments += folder.comments
@@ -58,7 +58,7 @@ extension NginxImport {
     }
 
     /// Matches paths that end in a slash.
-    private static var folders: Expression { .condition(.path, [Pattern(kind: .suffix, text: "/")]) }
+    private static var folders: ConditionExpression { .condition(.path, [Pattern(kind: .suffix, text: "/")]) }
 
     /// The settings of a route for files.
     private func fileSettings(in scope: NginxScope) -> Settings {
@@ -75,7 +75,7 @@ extension NginxImport {
     }
 
     /// Reports that static files get the fallback's response headers, if their location sets different ones.
-    private func compareFields(of route: WrittenRoute, in scope: NginxScope) {
+    private func compareFields(of route: ImportedRoute, in scope: NginxScope) {
         let own = responseHeaders(in: scope)
         let keys = ["response_headers", "response_rules"]
         guard keys.contains(where: { own[$0] != route.settings[$0] }), let tried = scope.tried else {
@@ -87,7 +87,7 @@ extension NginxImport {
     }
 
     /// Whether an index file currently exists in the directory.
-    private func hasIndex(_ folder: NginxFolder) -> Bool {
+    private func hasIndex(_ folder: NginxDocumentRoot) -> Bool {
         folder.index.contains { !surroundings.paths(matching: "\(folder.path)/\($0)").isEmpty }
     }
 
@@ -100,7 +100,7 @@ extension NginxImport {
     }
 
     /// Reports that index and fallback pages are served even though their own location redirects.
-    private func tellRedirects(from folder: NginxFolder, in scope: NginxScope, location: NginxLocation?) {
+    private func tellRedirects(from folder: NginxDocumentRoot, in scope: NginxScope, location: NginxLocation?) {
         guard folder.looksInFolders, location?.mayEndInSlash ?? true else { return }
         let pages = folder.index.map { (location?.beginning ?? "") + "/\($0)" } + folder.places.suffix(1)
         for page in pages where !page.contains("$") {
@@ -135,7 +135,7 @@ extension NginxImport {
     }
 
     /// Steps that prevent index scripts, and files with the same extension, from being served as source.
-    private func codeSteps(_ folder: inout NginxFolder, in scope: NginxScope, location: NginxLocation?) -> [Step] {
+    private func codeSteps(_ folder: inout NginxDocumentRoot, in scope: NginxScope, location: NginxLocation?) -> [RoutingStep] {
         func isRun(_ name: String) -> Bool {
             // A regex location also handles its index page, unless an earlier one handles scripts.
             if location?.kind == .expression { return Self.codeEndings.contains(where: name.hasSuffix) }
@@ -147,7 +147,7 @@ extension NginxImport {
         folder.index.removeAll(where: isRun)
         func isThere(_ name: String) -> Bool { !surroundings.paths(matching: "\(folder.path)/\(name)").isEmpty }
         guard let directive = scope.last("index") ?? folder.directive else { return [] }
-        var steps: [Step] = []
+        var steps: [RoutingStep] = []
         let advice =
             isGuarded((location?.beginning ?? "") + "/\(code)", in: scope)
             ? "\(code) is protected: add an authenticated route for directories"
@@ -173,12 +173,12 @@ extension NginxImport {
     /// Returns the route for missing files, or nil to use the fallback location.
     private func places(
         of directive: NginxDirective,
-        in folder: inout NginxFolder,
+        in folder: inout NginxDocumentRoot,
         _ scope: NginxScope,
         hasNext: Bool
-    ) -> WrittenRoute? {
+    ) -> ImportedRoute? {
         var places = directive.arguments.map { $0.replacing("${uri}", with: "$uri") }
-        var rest: WrittenRoute? = hasNext ? nil : .status(404)
+        var rest: ImportedRoute? = hasNext ? nil : .status(404)
         let last = scope.page(named: places.popLast() ?? "")
         if last.hasPrefix("=") {
             rest = .status(Int(last.dropFirst()).flatMap { 200...599 ~= $0 ? $0 : nil } ?? 404)
@@ -208,7 +208,7 @@ extension NginxImport {
     }
 
     /// The path of the `try_files` fallback within the directory, or nil if it is not a static file there.
-    private func page(_ text: String, of folder: NginxFolder, in scope: NginxScope) -> String? {
+    private func page(_ text: String, of folder: NginxDocumentRoot, in scope: NginxScope) -> String? {
         let path = String(text.prefix { $0 != "?" })
         guard !path.isEmpty, !path.hasPrefix("@"), !isCode(path.replacing("$uri", with: "/x"), in: scope) else {
             return nil
@@ -219,12 +219,12 @@ extension NginxImport {
             return path.hasPrefix(prefix) ? "/" + path.dropFirst(prefix.count).drop { $0 == "/" } : nil
         }
         let place = scope.server.entering(scope.location(for: path)?.directive.block ?? [])
-        return NginxFolder(place, path: self.path).map { $0.prefix == nil && $0.path == folder.path } ?? false
+        return NginxDocumentRoot(place, path: self.path).map { $0.prefix == nil && $0.path == folder.path } ?? false
             ? path : nil
     }
 
     /// Translates `error_page 404 =200 /index.html` into an additional path to try.
-    private func lookForMissingPage(_ folder: inout NginxFolder, in scope: NginxScope) {
+    private func lookForMissingPage(_ folder: inout NginxDocumentRoot, in scope: NginxScope) {
         let pages = scope.all("error_page").filter(\.isForMissingFiles)
         guard let directive = pages.last else { return }
         guard let page = page(directive.arguments.last ?? "", of: folder, in: scope) else {
@@ -238,8 +238,8 @@ extension NginxImport {
 
     /// Adds the headers from the location of an index or fallback page, which nginx reaches by internal redirect.
     private func addPageRules(
-        _ route: inout WrittenRoute,
-        _ folder: NginxFolder,
+        _ route: inout ImportedRoute,
+        _ folder: NginxDocumentRoot,
         in scope: NginxScope,
         location: NginxLocation?
     ) {
@@ -270,7 +270,7 @@ extension NginxImport {
     }
 }
 
-extension WrittenRoute {
+extension ImportedRoute {
     /// Whether the route rewrites the path or query.
     var changesPath: Bool {
         ["path", "path_prefix", "query"].contains { settings[["rewrite", $0]] != nil }

@@ -2,7 +2,7 @@ import ApusConfiguration
 
 // Imports `if` blocks.
 
-extension NginxImport {
+extension NginxImporter {
     /// The steps for an `if`.
     ///
     /// Variables that it sets are added to the scope.
@@ -13,7 +13,7 @@ extension NginxImport {
         before rest: [NginxDirective],
         in scope: inout NginxScope,
         location: NginxLocation?
-    ) -> [Step] {
+    ) -> [RoutingStep] {
         if let steps = steps(forMissingFiles: directive, in: scope, location: location) { return steps }
         let block = directive.block ?? []
         let when = fileTest(directive, in: scope) ?? NginxCondition.expression(directive, in: scope)
@@ -63,7 +63,7 @@ extension NginxImport {
         let others: Set = ["set", "break", "return", "rewrite", "if", "access_log", "error_log", "root", "limit_rate"]
         return block.contains { directive in
             guard !others.contains(directive.name) else { return false }
-            return switch NginxTable.rule(for: directive.name)?.chosen(for: directive.arguments) {
+            return switch NginxDirectiveTable.rule(for: directive.name)?.chosen(for: directive.arguments) {
             case .structure, .key, .refused: true
             default: false
             }
@@ -79,7 +79,7 @@ extension NginxImport {
     ///
     /// Returns nil for other conditions.
     private func steps(forMissingFiles directive: NginxDirective, in scope: NginxScope, location: NginxLocation?)
-        -> [Step]?
+        -> [RoutingStep]?
     {
         let hasLocations = scope.server.levels.last?.contains { $0.name == "location" } ?? false
         guard let words = NginxCondition.words(of: directive), words.count == 2, ["!-e", "!-f"].contains(words[0]),
@@ -106,7 +106,7 @@ extension NginxImport {
     /// Evaluates a file test such as `-f`.
     ///
     /// Returns nil for other conditions.
-    private func fileTest(_ directive: NginxDirective, in scope: NginxScope) -> Expression? {
+    private func fileTest(_ directive: NginxDirective, in scope: NginxScope) -> ConditionExpression? {
         guard let words = NginxCondition.words(of: directive), words.count == 2, words[0].contains(#/^!?-[fdex]$/#)
         else {
             return nil

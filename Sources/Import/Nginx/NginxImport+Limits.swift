@@ -2,7 +2,7 @@ import ApusConfiguration
 
 // Imports per-client concurrency limits.
 
-extension NginxImport {
+extension NginxImporter {
     /// Translates `limit_conn` into `client_limit`, if present.
     ///
     /// `unit`: `connections` or `sessions`.

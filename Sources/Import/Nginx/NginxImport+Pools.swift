@@ -2,14 +2,14 @@ import ApusConfiguration
 
 // Imports `upstream` blocks and inline backend addresses.
 
-extension NginxImport {
+extension NginxImporter {
     /// Reads an `upstream`.
     func readUpstream(_ upstream: NginxDirective, _ outer: NginxScope) {
-        let name = Naming.free(upstream.argument, taken: site.pools.map(\.name))
+        let name = NameSanitizer.free(upstream.argument, taken: site.pools.map(\.name))
         upstreams[upstream.argument] = name
         let block = upstream.block ?? []
         let index = site.pool(named: name)
-        let table: (String) -> Rule? = { NginxTable.upstream[$0] }
+        let table: (String) -> DirectiveRule? = { NginxDirectiveTable.upstream[$0] }
         var pool = site.pools[index]
         pool.comments = account(block, in: table)
         pool.settings = keys(of: .pool, in: NginxScope(levels: [block]), table: table)
@@ -33,7 +33,7 @@ extension NginxImport {
         site.pools[index] = pool
     }
 
-    private func backend(_ server: NginxDirective, _ pool: inout Site.Pool) -> Setting? {
+    private func backend(_ server: NginxDirective, _ pool: inout ImportedConfig.Pool) -> Setting? {
         var settings = Settings()
         var address = NginxTarget.address(server.argument, port: 80)
         for option in server.arguments.dropFirst() {
@@ -51,7 +51,7 @@ extension NginxImport {
                 }
             case "fail_timeout":
                 if pool.settings["passive_health"]?.text == nil {
-                    let time = Conversion.seconds.value([value])
+                    let time = ValueConversion.seconds.value([value])
                     pool.settings["passive_health.base_ejection"] = time
                     pool.settings["passive_health.max_ejection"] = time
                 }
@@ -74,7 +74,7 @@ extension NginxImport {
         return .mapping(settings)
     }
 
-    private func readHash(_ hash: NginxDirective, _ scope: NginxScope, _ pool: inout Site.Pool) {
+    private func readHash(_ hash: NginxDirective, _ scope: NginxScope, _ pool: inout ImportedConfig.Pool) {
         let isConsistent = hash.arguments.contains("consistent")
         let subject = NginxVariable.subject(String(hash.argument.filter { !"${}".contains($0) }))
         pool.settings["algorithm"] = subject == .client && !isConsistent ? "ip_hash" : "consistent_hash"
@@ -84,7 +84,7 @@ extension NginxImport {
         case .header(let name): pool.settings["hash_key.header"] = .text(name)
         case .cookie(let name): pool.settings["hash_key.cookie"] = .text(name)
         default:
-            if let key = NginxText(scope: scope).key(hash.argument) {
+            if let key = NginxTemplate(scope: scope).key(hash.argument) {
                 pool.settings["hash_key"] = .text(key)
                 return
             }
@@ -94,7 +94,7 @@ extension NginxImport {
         }
     }
 
-    private func readSticky(_ sticky: NginxDirective, _ pool: inout Site.Pool) {
+    private func readSticky(_ sticky: NginxDirective, _ pool: inout ImportedConfig.Pool) {
         guard sticky.argument == "cookie", sticky.arguments.count > 1 else {
             let advice = "set sticky.app_cookie to the name of the application's cookie"
             pool.comments.append(remarks.add(.missing, sticky.text, at: sticky.place, advice))
@@ -104,7 +104,7 @@ extension NginxImport {
         for option in sticky.arguments.dropFirst(2) {
             let parts = option.split(separator: "=", maxSplits: 1).map(String.init)
             switch parts[0] {
-            case "expires": pool.settings["sticky.cookie.ttl"] = parts.last.flatMap { Conversion.seconds.value([$0]) }
+            case "expires": pool.settings["sticky.cookie.ttl"] = parts.last.flatMap { ValueConversion.seconds.value([$0]) }
             case "domain":
                 pool.settings["sticky.cookie.domain"] = parts.last.map { .text(String($0.drop { $0 == "." })) }
             case "path": pool.settings["sticky.cookie.path"] = parts.last.map { .text($0) }
@@ -123,10 +123,10 @@ extension NginxImport {
         if let name = targets[key] { return name }
         let upstream = upstreams[target.authority]
         let isTaken = upstream.map { name in targets.values.contains(name) } ?? false
-        var pool = Site.Pool(name: upstream ?? name(for: target))
+        var pool = ImportedConfig.Pool(name: upstream ?? name(for: target))
         if let upstream, let own = site.pools.first(where: { $0.name == upstream }) { pool = own }
         // Backends that are reached in two ways, such as with TLS and without, need two pools.
-        if upstream == nil || isTaken { pool.name = Naming.free(pool.name, taken: site.pools.map(\.name)) }
+        if upstream == nil || isTaken { pool.name = NameSanitizer.free(pool.name, taken: site.pools.map(\.name)) }
         if upstream == nil { pool.settings["backends"] = [.text(target.address)] }
         pool.settings.fill(from: keys(of: .pool, in: scope))
         site.addDefaults(["timeouts.connect": "60s", "request_buffering": "true"], to: &pool.settings)
@@ -153,7 +153,7 @@ extension NginxImport {
     }
 
     /// Whether a pool has, or may get, more than one backend.
-    func hasChoice(_ pool: Site.Pool) -> Bool {
+    func hasChoice(_ pool: ImportedConfig.Pool) -> Bool {
         guard let backends = pool.settings["backends"]?.elements, backends.count == 1 else { return true }
         guard let address = backends[0].text ?? backends[0].settings["address"]?.text else { return true }
         // A name may have several addresses.
@@ -196,14 +196,14 @@ extension NginxImport {
     }
 
     /// Imports the `health_check` directive of NGINX Plus.
-    private func readCheck(in scope: NginxScope, _ pool: inout Site.Pool) {
+    private func readCheck(in scope: NginxScope, _ pool: inout ImportedConfig.Pool) {
         guard let check = scope.last("health_check"), pool.settings["health_check"] == nil else { return }
         var settings = Settings(entries: [.init(key: "path", value: "/")])
         let keys = ["fails": "unhealthy_threshold", "passes": "healthy_threshold", "port": "port", "uri": "path"]
         for option in check.arguments {
             let parts = option.split(separator: "=", maxSplits: 1).map(String.init)
             guard parts.count == 2 else { continue }
-            if parts[0] == "interval" { settings["interval"] = Conversion.seconds.value([parts[1]]) }
+            if parts[0] == "interval" { settings["interval"] = ValueConversion.seconds.value([parts[1]]) }
             if let key = keys[parts[0]] { settings[key] = .text(parts[1]) }
             if parts[0] == "match" {
                 remarks.add(.missing, check.text, at: check.place, "set health_check.expected_statuses and expect")

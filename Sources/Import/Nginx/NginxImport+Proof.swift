@@ -2,15 +2,15 @@ import ApusConfiguration
 
 // Authentication by `auth_basic` and `auth_request`.
 
-extension NginxImport {
+extension NginxImporter {
     /// An Apus authentication setting, or the directive that could not be translated.
-    enum Proof {
+    enum AuthSetting {
         case key(String, Setting)
         case unusable(NginxDirective, advice: String)
     }
 
     /// Adds the scope's authentication, if any, to the steps.
-    func asking(_ steps: [Step], in scope: NginxScope) -> [Step] {
+    func asking(_ steps: [RoutingStep], in scope: NginxScope) -> [RoutingStep] {
         guard case .key(let key, let value)? = proof(in: scope) else { return steps }
         let proven = asking(steps, for: key, value)
         // With `satisfy any`, allowed addresses skip authentication.
@@ -18,7 +18,7 @@ extension NginxImport {
             ? [.group(isAllowed(in: scope), steps), .group(.constant(true), proven)] : proven
     }
 
-    private func asking(_ steps: [Step], for key: String, _ value: Setting) -> [Step] {
+    private func asking(_ steps: [RoutingStep], for key: String, _ value: Setting) -> [RoutingStep] {
         steps.map { step in
             switch step {
             case .group(let when, let inner): return .group(when, asking(inner, for: key, value))
@@ -38,7 +38,7 @@ extension NginxImport {
     }
 
     /// The scope's authentication, or nil if it requires none.
-    func proof(in scope: NginxScope) -> Proof? {
+    func proof(in scope: NginxScope) -> AuthSetting? {
         func inForce(_ name: String) -> NginxDirective? {
             scope.last(name).flatMap { $0.argument == "off" ? nil : $0 }
         }
@@ -52,7 +52,7 @@ extension NginxImport {
             ?? tokens(directive, in: scope)
     }
 
-    private func passwords(_ directive: NginxDirective, in scope: NginxScope) -> Proof {
+    private func passwords(_ directive: NginxDirective, in scope: NginxScope) -> AuthSetting {
         guard let file = scope.last("auth_basic_user_file")?.argument, !file.isEmpty, !file.contains("$") else {
             return .unusable(directive, advice: "set basic_auth.users_file")
         }
@@ -64,7 +64,7 @@ extension NginxImport {
     }
 
     /// Translates `auth_jwt` with a JWKS file or URL.
-    private func tokens(_ directive: NginxDirective, in scope: NginxScope) -> Proof {
+    private func tokens(_ directive: NginxDirective, in scope: NginxScope) -> AuthSetting {
         var settings = Settings()
         if let file = scope.last("auth_jwt_key_file")?.argument, !file.contains("$") {
             settings["jwks_file"] = .text(path(file))
@@ -77,7 +77,7 @@ extension NginxImport {
         } else {
             return .unusable(directive, advice: "set jwt.jwks_file or jwt.jwks_url")
         }
-        settings["leeway"] = scope.last("auth_jwt_leeway").flatMap { Conversion.seconds.value($0.arguments) }
+        settings["leeway"] = scope.last("auth_jwt_leeway").flatMap { ValueConversion.seconds.value($0.arguments) }
         if let token = directive.arguments.last(where: { $0.hasPrefix("token=") })?.dropFirst(6) {
             switch NginxVariable.subject(token.filter { !"${}".contains($0) }) {
             case .cookie(let name): settings["cookie"] = .text(name)
@@ -93,7 +93,7 @@ extension NginxImport {
         return .key("jwt", .mapping(settings))
     }
 
-    private func service(_ directive: NginxDirective, in scope: NginxScope) -> Proof {
+    private func service(_ directive: NginxDirective, in scope: NginxScope) -> AuthSetting {
         let places = scope.levels.joined().filter { $0.name == "location" }
         let exact = places.last { $0.arguments.last == directive.argument }
         let place = exact ?? scope.location(for: directive.argument)?.directive
@@ -109,7 +109,7 @@ extension NginxImport {
         var settings = Settings()
         settings["pool"] = .text(pool)
         settings["path"] = .text(target.path ?? directive.argument)
-        let fields = scope.all("auth_request_set").compactMap { NginxText.answered($0).map { Setting.text($0) } }
+        let fields = scope.all("auth_request_set").compactMap { NginxTemplate.answered($0).map { Setting.text($0) } }
         if !fields.isEmpty { settings["copy_headers"] = .list(fields) }
         settings["login_url"] = signIn(in: scope, places).map { .text($0) }
         return .key("forward_auth", .mapping(settings))

@@ -2,7 +2,7 @@ import ApusConfiguration
 
 // Imports the `resolver` directive.
 
-extension NginxImport {
+extension NginxImporter {
     /// Imports the DNS servers that nginx queries at run time.
     func readResolver(_ main: [NginxDirective]) {
         let all = main.flatMap { [$0] + $0.flat }
@@ -29,7 +29,7 @@ extension NginxImport {
         let written = known.map { $0.hasSuffix("]") ? String($0.dropFirst().dropLast()) : $0 }
         site.settings["resolver.servers"] = .list(written.prefix(8).map { .text($0) })
         let time = resolver.arguments.last { $0.hasPrefix("valid=") }?.dropFirst("valid=".count)
-        site.settings["resolver.interval"] = time.flatMap { Conversion.seconds.value([String($0)]) }
+        site.settings["resolver.interval"] = time.flatMap { ValueConversion.seconds.value([String($0)]) }
         if resolver.arguments.contains("ipv6=off") {
             remarks.add(.changed, resolver.text, at: resolver.place, "IPv6 addresses of backends are used, too")
         }

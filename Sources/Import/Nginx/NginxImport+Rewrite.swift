@@ -2,16 +2,16 @@ import ApusConfiguration
 
 // Imports `rewrite` as redirects and path rewrites.
 
-extension NginxImport {
+extension NginxImporter {
     /// The steps of a `rewrite` in a server or a location.
-    func rewritten(_ directive: NginxDirective, in scope: NginxScope, location: NginxLocation?) -> [Step] {
+    func rewritten(_ directive: NginxDirective, in scope: NginxScope, location: NginxLocation?) -> [RoutingStep] {
         let words = directive.arguments
         guard words.count >= 2 else { return [] }
         let flag = words.count > 2 ? words[2] : ""
-        var rewrite = PathChange(words[0], words[1])
+        var rewrite = SimplifiedRewrite(words[0], words[1])
         var inner = scope
         inner.groups = .path(rewrite.expression)
-        func unserved(_ advice: String) -> WrittenRoute {
+        func unserved(_ advice: String) -> ImportedRoute {
             .unserved(remarks.add(.unserved, directive.text, at: directive.place, advice))
         }
         let isRedirect = ["redirect", "permanent"].contains(flag) || words[1].contains(#/^(https?|\$scheme):/#)
@@ -22,7 +22,7 @@ extension NginxImport {
                 rewrite.condition = .condition(.path, [Pattern(kind: .expression, text: words[0])])
             }
             let status = flag == "permanent" ? 301 : 302
-            guard var route = NginxText(scope: inner).redirect(to: rewrite.target, status: status, keepsQuery: true)
+            guard var route = NginxTemplate(scope: inner).redirect(to: rewrite.target, status: status, keepsQuery: true)
             else { return [.route(rewrite.condition, unserved("unsupported variable"))] }
             (route.settings, route.origin) = (responseHeaders(in: scope, status: status), directive.origin)
             route.meaning.groups = rewrite.expression
@@ -37,7 +37,7 @@ extension NginxImport {
             }
             return [.route(rewrite.condition, route)]
         }
-        guard let target = NginxText(scope: inner).template(rewrite.target),
+        guard let target = NginxTemplate(scope: inner).template(rewrite.target),
             let steps = followed(directive, rewrite, target, in: scope, location: location)
         else { return [.route(rewrite.condition, unserved("add a route with rewrite.path"))] }
         let changed = steps.map { step in
@@ -49,11 +49,11 @@ extension NginxImport {
     /// The steps that serve a request after its path is rewritten.
     private func followed(
         _ directive: NginxDirective,
-        _ rewrite: PathChange,
+        _ rewrite: SimplifiedRewrite,
         _ target: String,
         in scope: NginxScope,
         location: NginxLocation?
-    ) -> [Step]? {
+    ) -> [RoutingStep]? {
         guard turns < Self.turnMax else { return nil }
         turns += 1
         defer { turns -= 1 }
@@ -69,16 +69,16 @@ extension NginxImport {
         // Search the server's locations again with the new path.
         guard scope.levels.count > 1 else { return nil }
         let outer = NginxScope(levels: Array(scope.levels.prefix(2)), made: scope.made)
-        let search = Search(directive: directive, rewrite: rewrite, target: target, origin: location)
+        let search = LocationSearch(directive: directive, rewrite: rewrite, target: target, origin: location)
         guard let found = locations(for: search, in: outer) else { return nil }
         if found.isOver { return found.steps }
         return found.steps + content(of: scope.levels[1], in: scope.server, location: nil)
     }
 
     /// A search for the location that matches a rewritten path.
-    private struct Search {
+    private struct LocationSearch {
         var directive: NginxDirective
-        var rewrite: PathChange
+        var rewrite: SimplifiedRewrite
         /// The new path with Apus variables.
         var target: String
         /// The location that has the `rewrite`.
@@ -93,8 +93,8 @@ extension NginxImport {
     /// The steps of the locations that the rewritten path may match, and whether they handle every request.
     ///
     /// Returns nil if a location that matches all such paths cannot be translated.
-    private func locations(for search: Search, in scope: NginxScope) -> (steps: [Step], isOver: Bool)? {
-        var steps: [Step] = []
+    private func locations(for search: LocationSearch, in scope: NginxScope) -> (steps: [RoutingStep], isOver: Bool)? {
+        var steps: [RoutingStep] = []
         let beginning = search.beginning
         for next in NginxLocation.ordered(scope.levels.last ?? []) {
             let isForAll = (next.isPrefix || !search.varies) && next.takes(String(beginning))
@@ -102,7 +102,7 @@ extension NginxImport {
             guard isForAll || search.varies && mayTake else { continue }
             let own = self.steps(of: next, for: search, in: scope.entering(next.directive.block ?? []))
             if isForAll { return own.map { (steps + $0, true) } }
-            func unserved() -> [Step] {
+            func unserved() -> [RoutingStep] {
                 let advice = "some rewritten paths match \(next.directive.text): add a route with rewrite.path for them"
                 let comment = remarks.add(.unserved, search.directive.text, at: search.directive.place, advice)
                 return [.route(.constant(true), .unserved(comment))]
@@ -113,7 +113,7 @@ extension NginxImport {
     }
 
     /// A condition that the rewritten path, computed by a generated map, matches the location.
-    private func condition(of location: NginxLocation, for search: Search) -> Expression {
+    private func condition(of location: NginxLocation, for search: LocationSearch) -> ConditionExpression {
         guard case .condition(let condition) = location.condition else { return location.condition }
         let target = String(search.target.prefix { $0 != "?" })
         let path = made.name(of: "${path}", matching: "^(?:\(search.rewrite.expression))$", target, as: "new-path")
@@ -121,7 +121,7 @@ extension NginxImport {
     }
 
     /// A location's steps for rewritten requests, or nil if they cannot be translated.
-    private func steps(of next: NginxLocation, for search: Search, in scope: NginxScope) -> [Step]? {
+    private func steps(of next: NginxLocation, for search: LocationSearch, in scope: NginxScope) -> [RoutingStep]? {
         guard let inner = locations(for: search, in: scope) else { return nil }
         if inner.isOver { return inner.steps }
         let serving = next.directive.block ?? []
@@ -143,7 +143,7 @@ extension NginxImport {
     /// Applies the rewrite to a step.
     ///
     /// `unserved` replaces static file routes that cannot use the new path.
-    private func rewriting(_ step: Step, _ rewrite: PathChange, _ target: String, unserved: () -> WrittenRoute) -> Step
+    private func rewriting(_ step: RoutingStep, _ rewrite: SimplifiedRewrite, _ target: String, unserved: () -> ImportedRoute) -> RoutingStep
     {
         switch step {
         case .group(let when, let inner):

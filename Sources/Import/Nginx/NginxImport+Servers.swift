@@ -2,12 +2,12 @@ import ApusConfiguration
 
 // Merges servers that share an address into one listener with routes by host.
 
-extension NginxImport {
+extension NginxImporter {
     /// A server with one of its addresses.
     private struct Entry {
         var server: NginxDirective
         var listen: NginxListen
-        var steps: [Step]
+        var steps: [RoutingStep]
     }
 
     /// Reads all `server`s.
@@ -50,12 +50,12 @@ extension NginxImport {
         return listens.isEmpty ? [NginxListen()] : listens
     }
 
-    private func listener(at address: String, _ entries: [Entry], _ scope: NginxScope) -> Site.Listener {
+    private func listener(at address: String, _ entries: [Entry], _ scope: NginxScope) -> ImportedConfig.Listener {
         let main = entries.firstIndex { $0.listen.isDefault } ?? 0
         let entries = entries.contains(where: \.listen.isSecure) ? guarded(entries, main: main, scope) : entries
         let listen = entries[main].listen
-        let name = Naming.free(listen.name, taken: site.listeners.map(\.name))
-        var listener = Site.Listener(name: name, address: address)
+        let name = NameSanitizer.free(listen.name, taken: site.listeners.map(\.name))
+        var listener = ImportedConfig.Listener(name: name, address: address)
         listener.takesIPv4 = entries.contains(where: \.listen.takesIPv4)
         let isSecure = entries.contains(where: \.listen.isSecure)
         if address == "0.0.0.0:80" || address == "[::]:80" { listener.settings["socket"] = "http" }
@@ -74,9 +74,9 @@ extension NginxImport {
             let ranks = [one, other].map { Self.rank(of: $0.element.server) }
             return ranks[0] != ranks[1] ? ranks[0] < ranks[1] : one.offset < other.offset
         }
-        var steps = ordered.compactMap { _, entry in Self.hosts(of: entry.server).map { Step.group($0, entry.steps) } }
+        var steps = ordered.compactMap { _, entry in Self.hosts(of: entry.server).map { RoutingStep.group($0, entry.steps) } }
         steps.append(.group(.constant(true), entries[main].steps))
-        let assembly = Assembly(facts: .init(isSecure: isSecure, port: listen.port), remarks: remarks)
+        let assembly = RouteAssembler(facts: .init(isSecure: isSecure, port: listen.port), remarks: remarks)
         listener.routes = assembly.routes(of: steps)
         return listener
     }
@@ -100,7 +100,7 @@ extension NginxImport {
     // MARK: Hosts
 
     /// The host condition from `server_name`, or nil if the server has no name.
-    static func hosts(of server: NginxDirective) -> Expression? {
+    static func hosts(of server: NginxDirective) -> ConditionExpression? {
         let names = (server.block ?? []).filter { $0.name == "server_name" }.flatMap(\.arguments)
         let patterns = names.flatMap { name -> [Pattern] in
             if name.isEmpty || name == "_" || name.hasPrefix("$") { return [] }
@@ -126,9 +126,9 @@ extension NginxImport {
     // MARK: Clients
 
     /// Imports the proxies that are trusted to supply the client IP.
-    private func readClients(of listener: inout Site.Listener, in scope: NginxScope, isProxied: Bool) {
+    private func readClients(of listener: inout ImportedConfig.Listener, in scope: NginxScope, isProxied: Bool) {
         let networks = scope.all("set_real_ip_from").map { directive in
-            Setting.text(directive.argument == "unix:" ? "unix" : Network.written(directive.argument))
+            Setting.text(directive.argument == "unix:" ? "unix" : CIDRNotation.written(directive.argument))
         }
         let field = scope.last("real_ip_header")?.argument.lowercased() ?? "x-real-ip"
         if isProxied {
@@ -148,7 +148,7 @@ extension NginxImport {
     }
 
     /// A server's client certificate settings.
-    private struct Verification {
+    private struct ClientVerification {
         var directive: NginxDirective
         var ca: String
         var lists: String?
@@ -156,14 +156,14 @@ extension NginxImport {
         var isRequired: Bool { directive.argument == "on" }
     }
 
-    private func verification(of entry: Entry, _ scope: NginxScope) -> Verification? {
+    private func verification(of entry: Entry, _ scope: NginxScope) -> ClientVerification? {
         let inner = scope.entering(entry.server.block ?? [])
         guard let directive = inner.last("ssl_verify_client"), directive.argument != "off",
             let authority = inner.last("ssl_client_certificate") ?? inner.last("ssl_trusted_certificate")
         else { return nil }
         let lists = inner.last("ssl_crl").map { path($0.argument) }
         let depth = inner.last("ssl_verify_depth")?.argument ?? "1"
-        return Verification(directive: directive, ca: path(authority.argument), lists: lists, depth: depth)
+        return ClientVerification(directive: directive, ca: path(authority.argument), lists: lists, depth: depth)
     }
 
     /// Adds deny steps to servers whose client certificate settings are stricter than the listener's.

@@ -2,7 +2,7 @@ import ApusConfiguration
 
 // Imports the settings of proxy routes.
 
-extension NginxImport {
+extension NginxImporter {
     /// The settings of a proxy route.
     ///
     /// `pool`: The target pool, or nil if there are several.
@@ -10,7 +10,7 @@ extension NginxImport {
         var settings = keys(of: .route, in: scope)
         site.addDefaults(["timeouts.response": "60s", "limits.body_size": "1MiB"], to: &settings)
         if let wait = scope.last("proxy_read_timeout") ?? scope.last("grpc_read_timeout") {
-            let time = Conversion.seconds.value(wait.arguments)
+            let time = ValueConversion.seconds.value(wait.arguments)
             settings["timeouts.idle"] = time
             let fields = scope.all("proxy_set_header").map { $0.argument.lowercased() }
             if fields.contains("upgrade") { settings["timeouts.tunnel"] = time }
@@ -27,7 +27,7 @@ extension NginxImport {
     }
 
     /// The Apus settings to which the directive table maps the directives in effect.
-    func keys(of owner: Rule.Owner, in scope: NginxScope, table: (String) -> Rule? = NginxTable.rule) -> Settings {
+    func keys(of owner: DirectiveRule.Owner, in scope: NginxScope, table: (String) -> DirectiveRule? = NginxDirectiveTable.rule) -> Settings {
         var settings = Settings()
         var seen: Set<String> = []
         for directive in scope.levels.joined() where seen.insert(directive.name).inserted {
@@ -64,8 +64,8 @@ extension NginxImport {
         if let tries = keys(of: .route, in: scope)["retries.attempts"] {
             settings["attempts"] = tries
             let limit = scope.last("proxy_next_upstream_tries") ?? scope.last("grpc_next_upstream_tries")
-            if let limit, Int(limit.argument) ?? 0 > Conversion.attemptMax {
-                remarks.add(.changed, limit.text, at: limit.place, Conversion.attemptAdvice)
+            if let limit, Int(limit.argument) ?? 0 > ValueConversion.attemptMax {
+                remarks.add(.changed, limit.text, at: limit.place, ValueConversion.attemptAdvice)
             }
         }
         // nginx treats a timeout as a failure and tries the next backend.
@@ -76,8 +76,8 @@ extension NginxImport {
 
     /// A slightly shorter timeout, so that the retry starts before the response timeout fires.
     private static func justBefore(_ time: Setting) -> Setting? {
-        guard let all = time.text.flatMap({ ForeignQuantity.duration($0, unit: 1) }) else { return nil }
-        return ForeignQuantity.written(all - (all < 10_000 ? min(100, all / 2) : 1_000))
+        guard let all = time.text.flatMap({ UnitConverter.duration($0, unit: 1) }) else { return nil }
+        return UnitConverter.written(all - (all < 10_000 ? min(100, all / 2) : 1_000))
     }
 
     /// Translates `mirror`, using the pool that its location proxies to.
@@ -124,7 +124,7 @@ extension NginxImport {
         case .header(let name): settings["key.header"] = .text(name)
         case .cookie(let name): settings["key.cookie"] = .text(name)
         default:
-            let key = NginxText(scope: scope).key(definition.argument)
+            let key = NginxTemplate(scope: scope).key(definition.argument)
             if key == nil {
                 remarks.add(.changed, definition.text, at: definition.place, "the client IP is used as the key instead")
             }

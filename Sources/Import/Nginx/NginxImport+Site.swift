@@ -2,7 +2,7 @@ import ApusConfiguration
 
 // Logs and other settings for the whole node.
 
-extension NginxImport {
+extension NginxImporter {
     /// Reads the settings for the whole node.
     func readSite(_ scope: NginxScope) {
         site.settings = keys(of: .site, in: scope)
@@ -44,7 +44,7 @@ extension NginxImport {
             return "combined"
         }
         let parts = format.arguments.dropFirst().filter { !$0.hasPrefix("escape=") }
-        guard let template = NginxText(scope: scope).template(parts.joined(), isForLog: true) else {
+        guard let template = NginxTemplate(scope: scope).template(parts.joined(), isForLog: true) else {
             remarks.add(
                 .missing,
                 "log_format \(name)",

@@ -2,9 +2,9 @@ import ApusConfiguration
 
 // The steps for the requests of a server, a location or an `if`.
 
-extension NginxImport {
+extension NginxImporter {
     /// The steps for a server's requests.
-    func steps(ofServer server: NginxDirective, in outer: NginxScope) -> [Step] {
+    func steps(ofServer server: NginxDirective, in outer: NginxScope) -> [RoutingStep] {
         let block = server.block ?? []
         var scope = outer.entering(block)
         for name in block.filter({ $0.name == "server_name" }).flatMap(\.arguments) where name.hasPrefix("~") {
@@ -23,7 +23,7 @@ extension NginxImport {
             // A route for /path/ also matches /path, which nginx sends to the location /path.
             for location in locations where location.isPrefix {
                 guard locations.contains(where: { $0.isPrefix && $0.text == location.text + "/" }) else { continue }
-                let path = Expression.condition(.path, [.exact(location.text)])
+                let path = ConditionExpression.condition(.path, [.exact(location.text)])
                 steps.steps.append(.group(path, self.steps(of: location, in: scope)))
             }
             for location in locations { steps.steps += self.steps(withoutSlashOf: location, in: scope) }
@@ -40,7 +40,7 @@ extension NginxImport {
     }
 
     /// The steps for the requests of a location.
-    private func steps(of location: NginxLocation, in outer: NginxScope) -> [Step] {
+    private func steps(of location: NginxLocation, in outer: NginxScope) -> [RoutingStep] {
         let block = location.directive.block ?? []
         var scope = outer.entering(block)
         scope.groups = nil
@@ -66,30 +66,30 @@ extension NginxImport {
     /// Steps for a directory path without its trailing slash, which an Apus prefix route also matches.
     ///
     /// In nginx, the location /path/ does not match /path.
-    private func steps(withoutSlashOf location: NginxLocation, in scope: NginxScope) -> [Step] {
-        let path = Matcher.withoutFinalSlash(location.text)
+    private func steps(withoutSlashOf location: NginxLocation, in scope: NginxScope) -> [RoutingStep] {
+        let path = MatchBuilder.withoutFinalSlash(location.text)
         guard location.isPrefix, path != location.text, location.servesFiles, !location.isInternal,
-            let own = NginxFolder(scope.entering(location.directive.block ?? []), path: self.path)
+            let own = NginxDocumentRoot(scope.entering(location.directive.block ?? []), path: self.path)
         else { return [] }
-        let condition = Expression.condition(.path, [.exact(path)])
+        let condition = ConditionExpression.condition(.path, [.exact(path)])
         guard let other = scope.location(for: path) else {
             return own.prefix == nil ? [] : [.group(condition, [nothing(in: scope)])]
         }
-        let others = NginxFolder(scope.entering(other.directive.block ?? []), path: self.path)
+        let others = NginxDocumentRoot(scope.entering(other.directive.block ?? []), path: self.path)
         if other.kind == .exact || own.prefix == nil && other.servesFiles && others?.path == own.path { return [] }
         return [.group(condition, steps(of: other, in: scope))]
     }
 
     /// A step that responds with 404.
-    func nothing(in scope: NginxScope) -> Step {
-        var route = WrittenRoute.status(404)
+    func nothing(in scope: NginxScope) -> RoutingStep {
+        var route = ImportedRoute.status(404)
         route.settings = responseHeaders(in: scope, status: 404)
         route.settings["error_pages"] = errorPages(in: scope)["error_pages"]
         return .route(.constant(true), route)
     }
 
     /// Redirects /path to /path/ if that location proxies, as nginx does.
-    private func slashes(_ locations: [NginxLocation], in scope: NginxScope) -> [Step] {
+    private func slashes(_ locations: [NginxLocation], in scope: NginxScope) -> [RoutingStep] {
         let exact = Set(locations.filter { $0.kind == .exact || $0.isPrefix }.map(\.text))
         // The redirect gets the response headers of the target location.
         var groups: [(fields: Settings, paths: [String])] = []
@@ -104,7 +104,7 @@ extension NginxImport {
             }
         }
         return groups.map { fields, paths in
-            var route = WrittenRoute(target: Settings())
+            var route = ImportedRoute(target: Settings())
             route.target["redirect.path"] = paths.count == 1 ? .text(paths[0] + "/") : "${path}/"
             route.settings = fields
             let expression = Pattern.expression(of: paths.sorted().map { .exact($0) })
@@ -114,7 +114,7 @@ extension NginxImport {
     }
 
     /// Puts comments above the first route.
-    static func commented(_ steps: [Step], _ comments: [String]) -> [Step] {
+    static func commented(_ steps: [RoutingStep], _ comments: [String]) -> [RoutingStep] {
         guard let first = steps.first, !comments.isEmpty else { return steps }
         switch first {
         case .route(let when, var route):
@@ -132,13 +132,13 @@ extension NginxImport {
         _ block: [NginxDirective],
         in scope: inout NginxScope,
         location: NginxLocation?
-    ) -> (steps: [Step], isOver: Bool) {
+    ) -> (steps: [RoutingStep], isOver: Bool) {
         // nginx runs none of them for methods that the block's `limit_except` does not name.
         if let limit = block.last(where: { $0.name == "limit_except" }) {
             let named = rewriting(block.filter { $0.name != "limit_except" }, in: &scope, location: location)
             return ([.group(limit.methods, named.steps)], false)
         }
-        var steps: [Step] = []
+        var steps: [RoutingStep] = []
         for (index, directive) in block.enumerated() {
             switch directive.name {
             case "set": scope.set(directive)
@@ -155,15 +155,15 @@ extension NginxImport {
     }
 
     /// The route for a `return` directive.
-    private func answer(_ directive: NginxDirective, in scope: NginxScope, _ location: NginxLocation?) -> WrittenRoute {
+    private func answer(_ directive: NginxDirective, in scope: NginxScope, _ location: NginxLocation?) -> ImportedRoute {
         var words = directive.arguments
         let status = words.first.flatMap(Int.init)
         if status != nil { words.removeFirst() }
         let text = words.first
-        var route: WrittenRoute?
+        var route: ImportedRoute?
         switch status ?? 302 {
         case 301, 302, 303, 307, 308:
-            route = NginxText(scope: scope).redirect(to: text ?? "/", status: status ?? 302, keepsQuery: false)
+            route = NginxTemplate(scope: scope).redirect(to: text ?? "/", status: status ?? 302, keepsQuery: false)
         case 444:
             route = .status(
                 403,
@@ -171,7 +171,7 @@ extension NginxImport {
             )
         case let status:
             route = .status(max(status, 200))
-            let body = text.map { NginxText(scope: scope).template($0) }
+            let body = text.map { NginxTemplate(scope: scope).template($0) }
             if body == .some(nil) {
                 route = nil
             } else if let body = body ?? nil, !body.isEmpty {

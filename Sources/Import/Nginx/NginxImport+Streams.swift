@@ -2,7 +2,7 @@ import ApusConfiguration
 
 // Imports the `stream` block (TCP and UDP proxying).
 
-extension NginxImport {
+extension NginxImporter {
     /// Reads a `stream`.
     func readStreams(_ block: [NginxDirective]) {
         site.comments += account(block)
@@ -19,17 +19,17 @@ extension NginxImport {
     }
 
     private func readStream(_ listen: NginxListen, in scope: NginxScope, _ comments: [String]) {
-        let kind = listen.isDatagram ? Site.Kind.udp : .tcp
+        let kind = listen.isDatagram ? ImportedConfig.Kind.udp : .tcp
         let name = listen.port.map { "\(kind.rawValue)-\($0)" } ?? "unix"
-        var listener = Site.Listener(
-            name: Naming.free(name, taken: site.listeners.map(\.name)),
+        var listener = ImportedConfig.Listener(
+            name: NameSanitizer.free(name, taken: site.listeners.map(\.name)),
             kind: kind,
             address: listen.address,
             comments: comments
         )
         listener.takesIPv4 = listen.takesIPv4
         listener.settings["timeouts.idle"] = scope.last("proxy_timeout").flatMap {
-            Conversion.seconds.value($0.arguments)
+            ValueConversion.seconds.value($0.arguments)
         }
         if kind == .udp, let responses = scope.last("proxy_responses") {
             listener.settings["sessions.responses"] = .text(responses.argument)
@@ -37,7 +37,7 @@ extension NginxImport {
         listener.settings["client_limit"] = clientLimit(in: scope, of: kind == .udp ? "sessions" : "connections")
         if listen.isSecure { listener.settings["tls.certificates"] = .list(certificates(in: scope)) }
         if listen.isProxied {
-            let networks = scope.all("set_real_ip_from").map { Setting.text(Network.written($0.argument)) }
+            let networks = scope.all("set_real_ip_from").map { Setting.text(CIDRNotation.written($0.argument)) }
             listener.settings["accept_proxy"] = .list(
                 networks.isEmpty ? ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16"] : networks
             )
@@ -66,8 +66,8 @@ extension NginxImport {
                 return .route(possible.when, .pool(pool))
             }
         }
-        let facts = Expression.Facts(isSecure: listen.isSecure, port: listen.port)
-        listener.routes = Assembly(facts: facts, kind: kind, remarks: remarks).routes(of: steps)
+        let facts = ConditionExpression.ListenerInfo(isSecure: listen.isSecure, port: listen.port)
+        listener.routes = RouteAssembler(facts: facts, kind: kind, remarks: remarks).routes(of: steps)
         site.listeners.append(listener)
     }
 }

@@ -2,7 +2,7 @@ import ApusConfiguration
 
 // Media types of files.
 
-extension NginxImport {
+extension NginxImporter {
     /// Translates `types` and `default_type` into types by extension, plus response rules for other files.
     func mediaTypes(in scope: NginxScope) -> (byEnding: Settings, rules: [Setting]) {
         var byEnding = Settings()

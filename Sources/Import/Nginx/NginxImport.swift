@@ -1,15 +1,15 @@
 import ApusConfiguration
 
 /// Imports nginx configuration files.
-final class NginxImport {
-    let surroundings: any Surroundings
-    let remarks: Remarks
+final class NginxImporter {
+    let surroundings: any ConfigurationEnvironment
+    let remarks: RemarkCollector
     /// The configuration imported so far.
-    var site = Site()
+    var site = ImportedConfig()
     /// Pool names by upstream name.
     var upstreams: [String: String] = [:]
     /// Maps generated for templates and conditions.
-    let made = MadeMaps()
+    let made = GeneratedMaps()
     /// Pools by the host and the protocol that a `proxy_pass` or the like names.
     var targets: [String: String] = [:]
     /// The identities of files that the user named; an `include` of these is skipped.
@@ -25,12 +25,12 @@ final class NginxImport {
     /// The base directory for relative paths.
     var folder = ""
 
-    init(surroundings: any Surroundings, remarks: Remarks) {
+    init(surroundings: any ConfigurationEnvironment, remarks: RemarkCollector) {
         self.surroundings = surroundings
         self.remarks = remarks
     }
 
-    func site(of files: [SourceFile]) throws(Importer.Failure) -> Site {
+    func site(of files: [SourceFile]) throws(Importer.Failure) -> ImportedConfig {
         var main: [NginxDirective] = []
         folder = Self.folder(of: files.first?.name ?? "")
         for file in files { named.insert(surroundings.identity(of: file.name)) }
@@ -121,7 +121,7 @@ final class NginxImport {
             includedCount += 1
             open.append(identity)
             defer { open.removeLast() }
-            directives += try expanded(try NginxParser.directives(of: Document.text(of: bytes), file: path))
+            directives += try expanded(try NginxParser.directives(of: YAMLDocument.text(of: bytes), file: path))
         }
         if !isFound, !include.argument.contains("*") {
             remarks.add(
@@ -207,10 +207,10 @@ final class NginxImport {
     /// Reports the block's directives that are not imported exactly, ignoring nested blocks.
     ///
     /// Returns comments for the output.
-    func account(_ block: [NginxDirective], in table: (String) -> Rule? = NginxTable.rule) -> [String] {
+    func account(_ block: [NginxDirective], in table: (String) -> DirectiveRule? = NginxDirectiveTable.rule) -> [String] {
         remarks.add(
             block.compactMap { directive in
-                let remark = Rule.remark(
+                let remark = DirectiveRule.remark(
                     table(directive.name),
                     directive.text,
                     directive.arguments,

@@ -39,7 +39,7 @@ struct NginxLocation {
     ///
     /// May be empty.
     var beginning: String {
-        let start = isPrefix ? Matcher.withoutFinalSlash(text) : ""
+        let start = isPrefix ? MatchBuilder.withoutFinalSlash(text) : ""
         return start == "/" ? "" : start
     }
 
@@ -57,7 +57,7 @@ struct NginxLocation {
     /// Whether clients can obtain the location's files, possibly by another path: they are not executed or denied.
     var showsFiles: Bool {
         !(directive.block ?? []).contains { directive in
-            NginxImport.handlers.contains(directive.name)
+            NginxImporter.handlers.contains(directive.name)
                 || ["return", "rewrite", "deny"].contains(directive.name) && !directive.isRedirect
                     && directive.arguments.last != "break"
         }
@@ -87,7 +87,7 @@ struct NginxLocation {
         Pattern(kind: .expression, text: text, ignoresCase: ignoresCase).matches(path) == true
     }
 
-    var condition: Expression {
+    var condition: ConditionExpression {
         switch kind {
         case .exact: .condition(.path, [.exact(text)])
         case .first, .prefix: text == "/" ? .constant(true) : .condition(.path, [Pattern(kind: .prefix, text: text)])

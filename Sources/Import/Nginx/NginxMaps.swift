@@ -24,14 +24,14 @@ enum NginxMaps {
     }
 
     /// The name of the map for a variable.
-    static func name(of variable: String) -> String { Naming.name(variable) }
+    static func name(of variable: String) -> String { NameSanitizer.name(variable) }
 
     private static func map(_ map: NginxDirective, _ scope: NginxScope) -> Settings? {
         guard map.arguments.count == 2, let key = key(map, scope) else { return nil }
         let entries = (map.block ?? []).filter { !flags.contains($0.name) || !$0.arguments.isEmpty }
         let hasHosts = map.block?.contains { $0.name == "hostnames" && $0.arguments.isEmpty } ?? false
         var settings = Settings(entries: [.init(key: "key", value: .text(key))])
-        var text = NginxText(scope: scope)
+        var text = NginxTemplate(scope: scope)
         for entry in entries {
             let isExpression = entry.name.hasPrefix("~")
             text.hasOwnGroups = isExpression
@@ -57,7 +57,7 @@ enum NginxMaps {
     /// The map's source as an Apus template, or nil if it is unsupported.
     private static func key(_ map: NginxDirective, _ scope: NginxScope) -> String? {
         guard map.argument == "$request_uri" else {
-            let key = NginxText(scope: scope).template(map.argument)
+            let key = NginxTemplate(scope: scope).template(map.argument)
             return key.flatMap { $0.contains("${") ? $0 : nil }
         }
         // The path is sufficient if no key includes a query.
@@ -75,14 +75,14 @@ enum NginxMaps {
 
     private static func geo(_ geo: NginxDirective, _ scope: NginxScope) -> Settings? {
         let source = geo.arguments.count == 2 ? geo.argument : "$remote_addr"
-        guard let key = NginxText(scope: scope).template(source), key.contains("${") else { return nil }
+        guard let key = NginxTemplate(scope: scope).template(source), key.contains("${") else { return nil }
         var settings = Settings(entries: [.init(key: "key", value: .text(key))])
         for entry in geo.block ?? [] where !flags.contains(entry.name) {
             guard entry.arguments.count == 1, !entry.argument.contains("$") else { return nil }
             if entry.name == "default" {
                 settings["default"] = .text(entry.argument)
             } else {
-                settings[["networks", Network.written(entry.name)]] = .text(entry.argument)
+                settings[["networks", CIDRNotation.written(entry.name)]] = .text(entry.argument)
             }
         }
         return withTable(settings)

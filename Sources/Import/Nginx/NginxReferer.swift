@@ -3,12 +3,12 @@ import ApusConfiguration
 /// Translates `valid_referers`.
 enum NginxReferer {
     /// The condition that the Referer header is valid.
-    static func isValid(in scope: NginxScope) -> Expression {
+    static func isValid(in scope: NginxScope) -> ConditionExpression {
         let header = Condition.Subject.header("referer")
         let words = scope.all("valid_referers").flatMap(\.arguments)
         let servers = scope.all("server_name").flatMap(\.arguments)
         return .any(
-            words.flatMap { word -> [Expression] in
+            words.flatMap { word -> [ConditionExpression] in
                 switch word {
                 case "none": [.not(.condition(header, [.anything]))]
                 // A proxy or firewall has replaced the URL with other text.

@@ -5,33 +5,33 @@ struct NginxScope {
     /// The enclosing blocks, outermost first.
     private(set) var levels: [[NginxDirective]]
     /// The possible values of user-defined variables.
-    private(set) var variables: [String: [Possible]] = [:]
+    private(set) var variables: [String: [PossibleValue]] = [:]
     /// The Apus maps for `map` and `geo` blocks, by variable name.
     private(set) var tables: [String: Settings] = [:]
     /// The source of `$1` and so on, or nil if there are no captures.
-    var groups: Groups?
+    var groups: CaptureGroups?
     /// Maps generated for templates.
-    let made: MadeMaps
+    let made: GeneratedMaps
     /// The names of generated maps, by the variable that they compute.
     private var aliases: [String: String] = [:]
 
     /// A possible value of a variable.
     ///
     /// The first whose condition is true applies.
-    struct Possible: Hashable {
+    struct PossibleValue: Hashable {
         var text: String
-        var when: Expression
+        var when: ConditionExpression
     }
 
     /// The capture groups of the most recent regex match.
-    enum Groups {
+    enum CaptureGroups {
         /// A regex on the path.
         case path(String)
         /// An Apus template and the regex that it is matched against.
         case text(String, String)
 
         /// The name of a generated map that yields a capture group.
-        func map(of number: String, in made: MadeMaps) -> String {
+        func map(of number: String, in made: GeneratedMaps) -> String {
             let (key, expression) =
                 switch self {
                 case .path(let expression): ("${path}", expression)
@@ -44,7 +44,7 @@ struct NginxScope {
     /// Variables with more possible values than this are not expanded.
     private static let limit = 64
 
-    init(levels: [[NginxDirective]], made: MadeMaps = MadeMaps()) {
+    init(levels: [[NginxDirective]], made: GeneratedMaps = GeneratedMaps()) {
         self.levels = levels
         self.made = made
     }
@@ -111,14 +111,14 @@ struct NginxScope {
     /// Records a `set` directive.
     ///
     /// `condition` is that of the enclosing `if`.
-    mutating func set(_ directive: NginxDirective, when condition: Expression = .constant(true)) {
+    mutating func set(_ directive: NginxDirective, when condition: ConditionExpression = .constant(true)) {
         guard directive.arguments.count == 2 else { return }
         let name = String(directive.argument.drop { $0 == "$" })
         let new = possible(keepingGroups(directive.arguments[1])).map {
-            Possible(text: $0.text, when: .all([condition, $0.when]))
+            PossibleValue(text: $0.text, when: .all([condition, $0.when]))
         }
         let all =
-            condition == .constant(true) ? new : new + (variables[name] ?? [Possible(text: "", when: .constant(true))])
+            condition == .constant(true) ? new : new + (variables[name] ?? [PossibleValue(text: "", when: .constant(true))])
         variables[name] = all.count > Self.limit ? nil : all
     }
 
@@ -138,7 +138,7 @@ struct NginxScope {
 
     /// Defines a variable for each named group of a regex that is matched against the template `key`.
     mutating func define(groupsOf expression: String, in key: String) {
-        for group in ExpressionGroups.names(in: expression) {
+        for group in RegexCaptureGroups.names(in: expression) {
             variables[group.name] = nil
             aliases[group.name] = made.name(of: key, matching: expression, "${\(group.number)}", as: group.name)
         }
@@ -165,32 +165,32 @@ struct NginxScope {
             let networks = (geo.block ?? []).filter { $0.name.contains(".") || $0.name.contains(":") }
             // The longest prefix wins.
             let ordered = networks.enumerated().sorted { one, other in
-                let (left, right) = (Network.length(one.element.name), Network.length(other.element.name))
+                let (left, right) = (CIDRNotation.length(one.element.name), CIDRNotation.length(other.element.name))
                 return left != right ? left > right : one.offset < other.offset
             }
             let otherwise = (geo.block ?? []).last { $0.name == "default" }?.argument ?? ""
             variables[String(geo.argument.drop { $0 == "$" })] =
                 ordered.map(\.element).map { entry in
-                    let when = Expression.condition(.client, [.exact(Network.written(entry.name))])
-                    return Possible(text: entry.argument, when: when)
-                } + [Possible(text: otherwise, when: .constant(true))]
+                    let when = ConditionExpression.condition(.client, [.exact(CIDRNotation.written(entry.name))])
+                    return PossibleValue(text: entry.argument, when: when)
+                } + [PossibleValue(text: otherwise, when: .constant(true))]
         }
         for map in block where map.name == "map" && map.arguments.count == 2 {
             let name = String(map.arguments[1].drop { $0 == "$" })
-            var entries: [(key: Int, possible: Possible)] = []
+            var entries: [(key: Int, possible: PossibleValue)] = []
             for entry in map.block ?? [] {
                 let value = entry.argument
                 switch entry.name {
                 case "hostnames", "volatile": continue
-                case "default": entries.append((2, Possible(text: value, when: .constant(true))))
+                case "default": entries.append((2, PossibleValue(text: value, when: .constant(true))))
                 default:
                     let isExpression = entry.name.hasPrefix("~")
                     let when = NginxVariable.condition(map.argument, entry.name, in: self, isKey: true)
-                    entries.append((isExpression ? 1 : 0, Possible(text: value, when: when)))
+                    entries.append((isExpression ? 1 : 0, PossibleValue(text: value, when: when)))
                 }
             }
             if !entries.contains(where: { $0.key == 2 }) {
-                entries.append((2, Possible(text: "", when: .constant(true))))
+                entries.append((2, PossibleValue(text: "", when: .constant(true))))
             }
             let ordered = entries.enumerated().sorted { ($0.element.key, $0.offset) < ($1.element.key, $1.offset) }
             variables[name] = ordered.count > Self.limit ? nil : ordered.map(\.element.possible)
@@ -204,14 +204,14 @@ struct NginxScope {
     /// `keepsTables`: Also keeps variables that an Apus map computes.
     ///
     /// `depth`: The recursion depth; variables may be cyclic.
-    func possible(_ text: String, keepsTables: Bool = false, depth: Int = 0) -> [Possible] {
+    func possible(_ text: String, keepsTables: Bool = false, depth: Int = 0) -> [PossibleValue] {
         func isFollowed(_ name: String) -> Bool {
             guard let values = variables[name] else { return false }
             return !keepsTables || map(of: name) == nil || values.count == 1
         }
         guard let use = NginxVariable.first(in: text, where: isFollowed), let known = variables[use.name]
         else {
-            return [Possible(text: text, when: .constant(true))]
+            return [PossibleValue(text: text, when: .constant(true))]
         }
         let before = text[..<use.range.lowerBound]
         let after = possible(String(text[use.range.upperBound...]), keepsTables: keepsTables, depth: depth)
@@ -222,13 +222,13 @@ struct NginxScope {
             : known.flatMap { value in
                 value.text.contains("$")
                     ? possible(value.text, keepsTables: keepsTables, depth: depth + 1).map {
-                        Possible(text: $0.text, when: .all([value.when, $0.when]).resolvedAlone)
+                        PossibleValue(text: $0.text, when: .all([value.when, $0.when]).resolvedAlone)
                     } : [value]
             }
-        guard values.count * after.count <= Self.limit else { return [Possible(text: text, when: .constant(true))] }
+        guard values.count * after.count <= Self.limit else { return [PossibleValue(text: text, when: .constant(true))] }
         return values.flatMap { value in
             after.map { rest in
-                Possible(text: "\(before)\(value.text)\(rest.text)", when: .all([value.when, rest.when]))
+                PossibleValue(text: "\(before)\(value.text)\(rest.text)", when: .all([value.when, rest.when]))
             }
         }
     }

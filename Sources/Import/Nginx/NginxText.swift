@@ -1,7 +1,7 @@
 import ApusConfiguration
 
 /// Translates strings with nginx variables into Apus templates.
-struct NginxText {
+struct NginxTemplate {
     let scope: NginxScope
     /// Whether `$1` is defined for this string, regardless of the scope.
     var hasOwnGroups = false
@@ -108,7 +108,7 @@ struct NginxText {
     /// The redirect for a `return` or `rewrite` target.
     ///
     /// With `keepsQuery`, the query is kept by default.
-    func redirect(to target: String, status: Int, keepsQuery: Bool) -> WrittenRoute? {
+    func redirect(to target: String, status: Int, keepsQuery: Bool) -> ImportedRoute? {
         guard let target = scope.certain(target, keepsTables: true) else { return nil }
         // A map may have whole URLs.
         if let first = NginxVariable.first(in: target, where: { scope.map(of: $0) != nil }),
@@ -150,7 +150,7 @@ struct NginxText {
             return located(target, status)
         }
         if status != 301 { settings["status"] = .text("\(status)") }
-        var route = WrittenRoute(target: Settings())
+        var route = ImportedRoute(target: Settings())
         route.target["redirect"] = .mapping(settings)
         return route
     }
@@ -172,10 +172,10 @@ struct NginxText {
     }
 
     /// A response whose Location header is the target as written.
-    private func located(_ target: String, _ status: Int) -> WrittenRoute? {
+    private func located(_ target: String, _ status: Int) -> ImportedRoute? {
         let target = target.replacing("$request_uri", with: "$uri?$args").replacing("$is_args", with: "?")
         return template(target).map { location in
-            var route = WrittenRoute.status(status)
+            var route = ImportedRoute.status(status)
             route.target["respond.headers.location"] = .text(location)
             return route
         }

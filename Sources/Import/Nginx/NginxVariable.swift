@@ -37,7 +37,7 @@ enum NginxVariable {
         in scope: NginxScope,
         isKey: Bool = false,
         depth: Int = 0
-    ) -> Expression {
+    ) -> ConditionExpression {
         guard source.contains("$") else { return .constant(isText(source, wanted, ignoresCase: isKey)) }
         let name = String(source.filter { !"${}".contains($0) })
         guard source.hasPrefix("$"), source.dropFirst().allSatisfy({ $0.isLetter || $0.isNumber || "_{}".contains($0) })
@@ -82,8 +82,8 @@ enum NginxVariable {
     }
 
     /// Uses a generated map to test a value that routes cannot match directly.
-    private static func mapped(_ source: String, _ wanted: String, in scope: NginxScope, isKey: Bool) -> Expression {
-        guard let key = NginxText(scope: scope).template(source), key.contains("${") else { return .unknown(source) }
+    private static func mapped(_ source: String, _ wanted: String, in scope: NginxScope, isKey: Bool) -> ConditionExpression {
+        guard let key = NginxTemplate(scope: scope).template(source), key.contains("${") else { return .unknown(source) }
         let isExpression = wanted.hasPrefix("~")
         let pattern =
             isExpression ? pattern(wanted, isHost: false) : Pattern(kind: .whole, text: Pattern.escaped(wanted))
@@ -100,7 +100,7 @@ enum NginxVariable {
     }
 
     /// The condition that the first applicable value satisfies the predicate.
-    static func folded(_ values: [NginxScope.Possible], _ holds: (String) -> Expression) -> Expression {
+    static func folded(_ values: [NginxScope.PossibleValue], _ holds: (String) -> ConditionExpression) -> ConditionExpression {
         values.reversed().reduce(.constant(false)) { rest, value in
             let here = holds(value.text)
             if value.when == .constant(true) { return here }

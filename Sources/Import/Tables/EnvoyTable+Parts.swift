@@ -1,6 +1,6 @@
 // Rules for nested Envoy messages.
 
-extension EnvoyTable {
+extension EnvoyFieldTable {
     /// The table key of the message nested in a field, or nil if its fields are not checked individually.
     static func part(_ field: String, of message: String) -> String? {
         ["\(message).\(field)", field].first { parts[$0] != nil }
@@ -55,10 +55,10 @@ extension EnvoyTable {
     ]
 
     private static let context: Set<String> = ["common_tls_context", "sni", "require_client_certificate"]
-    private static let ciphers = Rule.changed("Apus uses its default list")
+    private static let ciphers = DirectiveRule.changed("Apus uses its default list")
 
     /// Specific advice for unsupported fields of nested messages.
-    static let differentParts: [String: Rule] = [
+    static let differentParts: [String: DirectiveRule] = [
         "retry_policy.retry_back_off": .changed("retries have no backoff"),
         "retry_policy.retry_host_predicate": .changed("retries go to another backend, if there is one"),
         "hash_policy.cookie.ttl": .missing("no cookie is generated: set sticky for the pool"),

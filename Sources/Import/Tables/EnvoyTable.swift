@@ -1,7 +1,7 @@
 /// The rule for each field of Envoy's messages.
-enum EnvoyTable {
+enum EnvoyFieldTable {
     /// The rule for a field of a message; nil for one that is not known.
-    static func rule(for field: String, of message: String) -> Rule? {
+    static func rule(for field: String, of message: String) -> DirectiveRule? {
         if (structure[message] ?? parts[message])?.contains(field) ?? false { return .structure }
         let path = "\(message).\(field)"
         return different[path] ?? differentParts[path] ?? (unneeded.contains(field) ? .unneeded(own) : nil)
@@ -96,16 +96,16 @@ enum EnvoyTable {
     private static let certificate = "X-Forwarded-Client-Cert has the hash and the names of a client's certificate"
 
     /// The rule for a boolean option that matters only when enabled.
-    private static func on(_ difference: String) -> Rule {
+    private static func on(_ difference: String) -> DirectiveRule {
         .with(["false"], .unneeded("off is the Apus default"), else: .changed(difference))
     }
 
     private static let attempts = on("no attempt count header is sent")
-    private static let runtime = Rule.missing("runtime overrides are ignored; only static values apply")
-    private static let hello = Rule.missing("set timeouts.head for the listener")
+    private static let runtime = DirectiveRule.missing("runtime overrides are ignored; only static values apply")
+    private static let hello = DirectiveRule.missing("set timeouts.head for the listener")
 
     /// Fields that are not imported, or that behave differently.
-    static let different: [String: Rule] = [
+    static let different: [String: DirectiveRule] = [
         "bootstrap.layered_runtime": runtime, "bootstrap.runtime": runtime,
         "bootstrap.overload_manager": .missing("set node.max_connections"),
         "listener.bind_to_port": .with(
@@ -158,7 +158,7 @@ enum EnvoyTable {
     ]
 
     /// The rules for HTTP filters, by the last component of the filter name.
-    static let filters: [String: Rule] = [
+    static let filters: [String: DirectiveRule] = [
         "router": .structure, "buffer": .structure, "local_ratelimit": .structure, "health_check": .structure,
         "cors": .structure, "jwt_authn": .structure, "ext_authz": .structure, "basic_auth": .structure,
         "compressor": .structure,

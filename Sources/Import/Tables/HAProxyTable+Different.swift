@@ -1,6 +1,6 @@
 // HAProxy keywords that are not imported, or that behave differently.
 
-extension HAProxyTable {
+extension HAProxyKeywordTable {
     private static let code = "scripting is not supported"
     private static let bodies = "bodies are forwarded unchanged"
     private static let errors = "clients get the default or backend error pages; set error_pages"
@@ -20,19 +20,19 @@ extension HAProxyTable {
     /// The rule for TLS options.
     ///
     /// Those that only require TLS 1.2, and those in `besides`, need no action.
-    private static func versions(besides: Set<String>) -> Rule {
+    private static func versions(besides: Set<String>) -> DirectiveRule {
         let usual = besides.union(["ssl-min-ver", "TLSv1.2", "no-sslv3", "no-tlsv10", "no-tlsv11", "no-tls-tickets"])
         return .by { $0.allSatisfy(usual.contains) ? .unneeded("TLS 1.2 and 1.3 are enabled") : .changed(mozilla) }
     }
 
-    private static let connect = Rule.by { words in
+    private static let connect = DirectiveRule.by { words in
         let advice = "health checks use the pool's connection settings"
         return words.isEmpty ? .unneeded(advice) : .changed(advice)
     }
 
-    static let different: [String: Rule] = [
+    static let different: [String: DirectiveRule] = [
         "nbproc": .changed("a node has a thread for each core; start more instances for more processes"),
-        "debug": .changed("set log.level: debug"), "limited-quic": .changed(Conversion.http3Advice),
+        "debug": .changed("set log.level: debug"), "limited-quic": .changed(ValueConversion.http3Advice),
         "log-steps": .changed("the access log has one line for each request, at its end"),
         "prealloc-fd": .changed("the table of open files grows as it is needed"),
         "option forceclose": .changed("connections are kept alive between requests"),
@@ -136,7 +136,7 @@ extension HAProxyTable {
     ]
 
     /// Rules by keyword prefix.
-    static let families: [(String, Rule)] = [
+    static let families: [(String, DirectiveRule)] = [
         ("tune.", .unneeded("buffers and tables grow as they are needed")),
         ("ssl-load-", .missing("use files that contain the certificate, chain and key")),
         ("ssl-", .changed(mozilla)),

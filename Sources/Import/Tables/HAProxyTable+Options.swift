@@ -1,11 +1,11 @@
 // Options of `server` and `bind` lines.
 
-extension HAProxyTable {
+extension HAProxyKeywordTable {
     /// A `server` or `bind` option.
     struct Option {
         /// Whether the option takes a value.
         var hasValue = false
-        var rule: Rule
+        var rule: DirectiveRule
     }
 
     private static let own = "not configurable; Apus manages this automatically"
@@ -105,7 +105,7 @@ extension HAProxyTable {
         flags: []
     )
 
-    private static func options(_ rows: [(String, Bool, Rule)], flags: Set<String>) -> [String: Option] {
+    private static func options(_ rows: [(String, Bool, DirectiveRule)], flags: Set<String>) -> [String: Option] {
         var options: [String: Option] = [:]
         for (names, hasValue, rule) in rows {
             for name in names.split(separator: " ").map(String.init) {

@@ -1,6 +1,6 @@
 // HAProxy keywords that need no equivalent, grouped by reason.
 
-extension HAProxyTable {
+extension HAProxyKeywordTable {
     private static let processes = "systemd and Apus manage processes, users and runtime files"
     private static let memory = "buffers and tables grow as they are needed"
     private static let sending = "only tunes kernel I/O"
@@ -10,10 +10,10 @@ extension HAProxyTable {
     private static let statistics = "there is no stats page"
     private static let checks = "does not affect the health check request"
 
-    static let unneeded: [String: Rule] = Dictionary(
+    static let unneeded: [String: DirectiveRule] = Dictionary(
         uniqueKeysWithValues: reasons.flatMap { reason, names in
             names.split(separator: "\n").flatMap { $0.split(separator: ",") }.map {
-                (String($0.trimmingPrefix(" ")), Rule.unneeded(reason))
+                (String($0.trimmingPrefix(" ")), DirectiveRule.unneeded(reason))
             }
         }
     )

@@ -1,7 +1,7 @@
 import ApusConfiguration
 
 /// The rule for each keyword of HAProxy.
-enum HAProxyTable {
+enum HAProxyKeywordTable {
     /// The first words of two-word keywords.
     static let pairs: Set<String> = [
         "option", "timeout", "http-request", "http-response", "http-after-response", "tcp-request", "tcp-response",
@@ -10,13 +10,13 @@ enum HAProxyTable {
     ]
 
     /// The rule for a keyword, such as `timeout server`; nil for one that is not known.
-    static func rule(for name: String) -> Rule? {
+    static func rule(for name: String) -> DirectiveRule? {
         if let rule = rules[name] { return rule }
         return families.first { name.hasPrefix($0.0) }?.1
     }
 
     /// Rules by exact keyword.
-    static let rules: [String: Rule] = Dictionary(uniqueKeysWithValues: structure.map { ($0, .structure) })
+    static let rules: [String: DirectiveRule] = Dictionary(uniqueKeysWithValues: structure.map { ($0, .structure) })
         .merging(keys) { $1 }
         .merging(unneeded) { $1 }
         .merging(different) { $1 }
@@ -54,7 +54,7 @@ enum HAProxyTable {
     ]
 
     /// Keywords that map directly to an Apus key.
-    private static let keys: [String: Rule] = [
+    private static let keys: [String: DirectiveRule] = [
         "maxconn": .key(.listener, "max_connections", .number),
         "timeout connect": .key(.pool, "timeouts.connect", .milliseconds),
         "contimeout": .key(.pool, "timeouts.connect", .milliseconds),
@@ -65,21 +65,21 @@ enum HAProxyTable {
         "option abortonclose": .key(.pool, "abort_on_close", .always("true")),
         "timeout queue": .key(.pool, "queue.timeout", .milliseconds),
         // With connection-based authentication, a connection must not be shared between clients.
-        "http-reuse": .key(.pool, "keepalive", Conversion { $0.first == "never" ? "0" : nil }),
+        "http-reuse": .key(.pool, "keepalive", ValueConversion { $0.first == "never" ? "0" : nil }),
         "retries": .key(
             .pool,
             "retries",
-            Conversion { words in
+            ValueConversion { words in
                 // HAProxy does not count the first attempt. Both programs default to three retries.
                 guard let count = words.first.flatMap(Int.init), count != 3 else { return nil }
-                return count == 0 ? "off" : ["attempts": .text("\(min(count + 1, Conversion.attemptMax))")]
+                return count == 0 ? "off" : ["attempts": .text("\(min(count + 1, ValueConversion.attemptMax))")]
             }
         ),
     ]
 
-    private static func both(_ one: String, _ other: String) -> Conversion {
-        Conversion { words in
-            Conversion.milliseconds.value(words).map { [(one, $0), (other, $0)] }.map(Setting.init(pairs:))
+    private static func both(_ one: String, _ other: String) -> ValueConversion {
+        ValueConversion { words in
+            ValueConversion.milliseconds.value(words).map { [(one, $0), (other, $0)] }.map(Setting.init(pairs:))
         }
     }
 }

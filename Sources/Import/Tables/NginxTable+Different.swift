@@ -1,6 +1,6 @@
 // nginx directives that are not imported, or that behave differently.
 
-extension NginxTable {
+extension NginxDirectiveTable {
     private static let cache = "Apus has no cache: keep one behind it, such as nginx or Varnish"
     private static let bodies = "bodies are forwarded unchanged"
     private static let counts = "/metrics counts by listener, route and pool"
@@ -13,10 +13,10 @@ extension NginxTable {
     /// The rule for a directive that matters only when on.
     ///
     /// See `off` for the opposite.
-    private static func on(_ rule: Rule) -> Rule { .with(["off"], .unneeded("off is the Apus default"), else: rule) }
-    private static func off(_ rule: Rule) -> Rule { .with(["off"], rule, else: .unneeded("on is the Apus default")) }
+    private static func on(_ rule: DirectiveRule) -> DirectiveRule { .with(["off"], .unneeded("off is the Apus default"), else: rule) }
+    private static func off(_ rule: DirectiveRule) -> DirectiveRule { .with(["off"], rule, else: .unneeded("on is the Apus default")) }
 
-    static let different: [String: Rule] = [
+    static let different: [String: DirectiveRule] = [
         "limit_rate": .with(["0"], .unneeded("0 is no limit"), else: .missing(slow)),
         "limit_rate_after": .missing(slow),
         "proxy_limit_rate": .missing(slow), "proxy_download_rate": .missing(slow), "proxy_upload_rate": .missing(slow),
@@ -53,7 +53,7 @@ extension NginxTable {
         "add_trailer": .missing("trailers are forwarded unchanged"),
         "userid": on(.missing("no user ID cookie is set; set one in the backend")),
         "post_action": .missing("set mirror for the route"),
-        "http3": .changed(Conversion.http3Advice),
+        "http3": .changed(ValueConversion.http3Advice),
         "modsecurity": .with(["off"], .missing("Apus has no WAF, so no request is filtered"), else: .refused(filter)),
         "ssl_engine": .missing("keys are read from files, and no engine is used"),
         "google_perftools_profiles": .missing("no profile is written; perf can make one"),
@@ -118,12 +118,12 @@ extension NginxTable {
     private static let mozilla = "Mozilla's intermediate profile is used; set tls.ciphers to change it"
     private static let serverName = "SNI is sent to backends"
     private static let compressed = "responses are compressed for all clients that accept it"
-    private static let retryTime = Rule.with(
+    private static let retryTime = DirectiveRule.with(
         ["0"],
         .unneeded("0 is no limit"),
         else: .changed("retries are limited by their count and by timeouts.response")
     )
-    private static let ignored = Rule.by { words in
+    private static let ignored = DirectiveRule.by { words in
         words.contains { $0.lowercased() == "x-accel-redirect" }
             ? .changed("responses with X-Accel-Redirect become 501 if there is an internal location")
             : .unneeded("these headers only affect caching")
@@ -132,7 +132,7 @@ extension NginxTable {
     private static let filter = "Apus has no WAF: keep nginx with ModSecurity behind Apus and proxy to it"
 
     /// Rules by directive prefix.
-    static let families: [(String, Rule)] = [
+    static let families: [(String, DirectiveRule)] = [
         ("auth_jwt_", .structure), ("secure_link_", .structure), ("modsecurity_", .structure),
         ("access_by_lua", .refused("scripting is not supported: enforce access in the backend")),
         ("js_access", .refused("scripting is not supported: enforce access in the backend")),
@@ -149,6 +149,6 @@ extension NginxTable {
         ("perl", .missing(code)), ("js_", .missing(code)), ("lua_", .missing(code)), ("lua", .missing(code)),
         ("geoip", .missing("GeoIP is not supported; add a map of each country's networks")),
         ("opentelemetry", .missing(spans)), ("opentracing", .missing(spans)), ("otel_", .missing(spans)),
-        ("quic_", .changed(Conversion.http3Advice)), ("http3_", .changed(Conversion.http3Advice)),
+        ("quic_", .changed(ValueConversion.http3Advice)), ("http3_", .changed(ValueConversion.http3Advice)),
     ]
 }

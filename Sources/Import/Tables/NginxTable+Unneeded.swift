@@ -1,6 +1,6 @@
 // nginx directives that need no equivalent, grouped by reason.
 
-extension NginxTable {
+extension NginxDirectiveTable {
     static let shared = "nodes share backend state by gossip"
     static let connections = "only affects when idle connections are closed"
     private static let processes = "systemd and Apus manage processes, users and runtime files"
@@ -12,9 +12,9 @@ extension NginxTable {
     private static let browsers = "only affects obsolete browsers"
     private static let copies = "responses are streamed, never buffered to disk"
 
-    static let unneeded: [String: Rule] = Dictionary(
+    static let unneeded: [String: DirectiveRule] = Dictionary(
         uniqueKeysWithValues: reasons.flatMap { reason, names in
-            names.split(separator: " ").map { (String($0), Rule.unneeded(reason)) }
+            names.split(separator: " ").map { (String($0), DirectiveRule.unneeded(reason)) }
         }
     )
 

@@ -1,16 +1,16 @@
 import ApusConfiguration
 
 /// The rule for each directive of nginx.
-enum NginxTable {
+enum NginxDirectiveTable {
     /// The rule for a directive; nil for one that is not known.
-    static func rule(for name: String) -> Rule? {
+    static func rule(for name: String) -> DirectiveRule? {
         if let rule = rules[name] { return rule }
         // A module's many directives share a prefix.
         return families.first { name.hasPrefix($0.0) }?.1
     }
 
     /// Rules by exact directive name.
-    static let rules: [String: Rule] =
+    static let rules: [String: DirectiveRule] =
         Dictionary(uniqueKeysWithValues: structure.map { ($0, .structure) })
         .merging(keys) { $1 }
         .merging(unneeded) { $1 }
@@ -54,7 +54,7 @@ enum NginxTable {
     ]
 
     /// Directives that map directly to an Apus key.
-    private static let keys: [String: Rule] = [
+    private static let keys: [String: DirectiveRule] = [
         "client_max_body_size": .key(.route, "limits.body_size", .size),
         "client_body_timeout": .key(.route, "timeouts.body", .seconds),
         "client_header_timeout": .key(.listener, "timeouts.head", .seconds),
@@ -62,15 +62,15 @@ enum NginxTable {
         "keepalive_timeout": .key(
             .listener,
             "timeouts.idle",
-            Conversion { Conversion.seconds.value(Array($0.prefix(1))) }
+            ValueConversion { ValueConversion.seconds.value(Array($0.prefix(1))) }
         ),
         "preread_timeout": .key(.listener, "timeouts.head", .seconds),
         "proxy_connect_timeout": .key(.pool, "timeouts.connect", .seconds),
         "grpc_connect_timeout": .key(.pool, "timeouts.connect", .seconds),
         "proxy_read_timeout": .key(.route, "timeouts.response", .seconds),
         "grpc_read_timeout": .key(.route, "timeouts.response", .seconds),
-        "proxy_request_buffering": .key(.pool, "request_buffering", Conversion { $0 == ["off"] ? "false" : "true" }),
-        "proxy_ignore_client_abort": .key(.pool, "abort_on_close", Conversion { $0 == ["off"] ? "true" : "false" }),
+        "proxy_request_buffering": .key(.pool, "request_buffering", ValueConversion { $0 == ["off"] ? "false" : "true" }),
+        "proxy_ignore_client_abort": .key(.pool, "abort_on_close", ValueConversion { $0 == ["off"] ? "true" : "false" }),
         "proxy_next_upstream_tries": .key(.route, "retries.attempts", attempts),
         "grpc_next_upstream_tries": .key(.route, "retries.attempts", attempts),
         "resolver_timeout": .key(.site, "resolver.timeout", .seconds),
@@ -78,7 +78,7 @@ enum NginxTable {
         "error_log": .key(
             .site,
             "log.level",
-            Conversion { words in
+            ValueConversion { words in
                 let levels = [
                     "debug": "debug", "info": "info", "notice": "notice", "warn": "warning", "error": "error",
                 ]
@@ -90,23 +90,23 @@ enum NginxTable {
         ),
     ]
 
-    private static let attempts = Conversion {
-        $0.first.flatMap(Int.init).flatMap { $0 > 0 ? .text("\(min($0, Conversion.attemptMax))") : nil }
+    private static let attempts = ValueConversion {
+        $0.first.flatMap(Int.init).flatMap { $0 > 0 ? .text("\(min($0, ValueConversion.attemptMax))") : nil }
     }
 
     /// The total size of all buffers.
     ///
     /// Both programs default to 32 KiB.
-    private static let headerSize = Conversion { words in
-        guard words.count == 2, let count = Int(words[0]), count < 1_024, let size = ForeignQuantity.size(words[1])
+    private static let headerSize = ValueConversion { words in
+        guard words.count == 2, let count = Int(words[0]), count < 1_024, let size = UnitConverter.size(words[1])
         else {
             return nil
         }
-        return .text(ForeignQuantity.written(bytes: min(max(count * size, 1 << 10), 1 << 20)))
+        return .text(UnitConverter.written(bytes: min(max(count * size, 1 << 10), 1 << 20)))
     }
 
     /// The rules for the directives of an `upstream`.
-    static let upstream: [String: Rule] = [
+    static let upstream: [String: DirectiveRule] = [
         "server": .structure, "zone": .unneeded(shared), "state": .missing("list the backends under the pool"),
         "keepalive": .key(.pool, "keepalive", .number),
         "keepalive_timeout": .key(.pool, "timeouts.keepalive", .seconds), "keepalive_requests": .unneeded(connections),
@@ -117,7 +117,7 @@ enum NginxTable {
         "random": .key(
             .pool,
             "algorithm",
-            Conversion { $0.contains { $0.hasPrefix("least_") } ? "least_connections" : "random" }
+            ValueConversion { $0.contains { $0.hasPrefix("least_") } ? "least_connections" : "random" }
         ),
         "hash": .structure, "sticky": .structure, "include": .structure,
         "queue": .key(.pool, "queue.limit", .number),

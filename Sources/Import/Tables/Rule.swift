@@ -4,9 +4,9 @@ import ApusConfiguration
 ///
 /// ``NginxTable``, ``HAProxyTable`` and ``EnvoyTable`` have one rule per directive. When Apus gains a feature, its
 /// directives move from `missing` or `refused` to `key`.
-enum Rule: Sendable {
+enum DirectiveRule: Sendable {
     /// The value maps directly to an Apus key.
-    case key(Owner, String, Conversion)
+    case key(Owner, String, ValueConversion)
     /// Dedicated code imports the directive, as for `server` and `proxy_pass`.
     case structure
     /// The directive has no effect on clients or backends, for the given reason.
@@ -26,7 +26,7 @@ enum Rule: Sendable {
     /// The string is the remedy.
     case refused(String)
     /// The rule depends on the directive's arguments.
-    case by(@Sendable ([String]) -> Rule)
+    case by(@Sendable ([String]) -> DirectiveRule)
 
     /// The rule that applies to these arguments.
     func chosen(for words: [String]) -> Self { if case .by(let choose) = self { choose(words) } else { self } }
@@ -39,16 +39,16 @@ enum Rule: Sendable {
     /// The remark for a directive, or nil if it is imported exactly.
     ///
     /// `rule`: Nil for an unknown directive. `words`: The arguments.
-    static func remark(_ rule: Self?, _ directive: String, _ words: [String], at place: Place) -> Remark? {
+    static func remark(_ rule: Self?, _ directive: String, _ words: [String], at place: FilePosition) -> ImportRemark? {
         switch rule {
         case .structure, .key: nil
         case .by(let choose): remark(choose(words), directive, words, at: place)
-        case .changed(let advice): Remark(kind: .changed, place: place, directive: directive, advice: advice)
-        case .unneeded(let why): Remark(kind: .unneeded, place: place, directive: directive, advice: why)
-        case .missing(let advice): Remark(kind: .missing, place: place, directive: directive, advice: advice)
-        case .unserved(let advice): Remark(kind: .unserved, place: place, directive: directive, advice: advice)
-        case .refused(let advice): Remark(kind: .refused, place: place, directive: directive, advice: advice)
-        case nil: Remark(kind: .missing, place: place, directive: directive, advice: "has no known equivalent")
+        case .changed(let advice): ImportRemark(kind: .changed, place: place, directive: directive, advice: advice)
+        case .unneeded(let why): ImportRemark(kind: .unneeded, place: place, directive: directive, advice: why)
+        case .missing(let advice): ImportRemark(kind: .missing, place: place, directive: directive, advice: advice)
+        case .unserved(let advice): ImportRemark(kind: .unserved, place: place, directive: directive, advice: advice)
+        case .refused(let advice): ImportRemark(kind: .refused, place: place, directive: directive, advice: advice)
+        case nil: ImportRemark(kind: .missing, place: place, directive: directive, advice: "has no known equivalent")
         }
     }
 
@@ -59,7 +59,7 @@ enum Rule: Sendable {
 }
 
 /// Converts a directive's arguments to an Apus value, or to nil if there is none.
-struct Conversion: Sendable {
+struct ValueConversion: Sendable {
     let value: @Sendable ([String]) -> Setting?
 
     /// The maximum number of attempts per request.
@@ -74,14 +74,14 @@ struct Conversion: Sendable {
     static let number = Self { $0.first.flatMap(Int.init).map { .text("\($0)") } }
     /// An nginx duration, in seconds by default.
     static let seconds = Self {
-        ForeignQuantity.duration($0.joined(separator: " "), unit: 1_000).flatMap(ForeignQuantity.written)
+        UnitConverter.duration($0.joined(separator: " "), unit: 1_000).flatMap(UnitConverter.written)
     }
     /// An HAProxy duration, in milliseconds by default.
-    static let milliseconds = Self { ForeignQuantity.milliseconds($0.first ?? "").flatMap(ForeignQuantity.written) }
+    static let milliseconds = Self { UnitConverter.milliseconds($0.first ?? "").flatMap(UnitConverter.written) }
     /// A size; 0 means no limit.
     static let size = Self { words in
-        ForeignQuantity.size(words.first ?? "").map {
-            $0 == 0 ? "unlimited" : .text(ForeignQuantity.written(bytes: $0))
+        UnitConverter.size(words.first ?? "").map {
+            $0 == 0 ? "unlimited" : .text(UnitConverter.written(bytes: $0))
         }
     }
 
@@ -90,7 +90,7 @@ struct Conversion: Sendable {
 }
 
 /// Parses and formats durations and sizes.
-enum ForeignQuantity {
+enum UnitConverter {
     /// Parses a duration such as `90`, `1h 30m` or `0.25s` into milliseconds.
     ///
     /// `unit` is the default unit in milliseconds.

@@ -1,7 +1,7 @@
 import ApusConfiguration
 
 /// The order in which keys are written.
-enum Order {
+enum YAMLKeyOrder {
     private static let keys = [
         // Listeners.
         "socket", "address", "protocol", "tls", "accept_from", "accept_proxy", "trusted_proxies", "trusted_headers",

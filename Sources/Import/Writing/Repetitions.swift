@@ -1,16 +1,16 @@
 import ApusConfiguration
 
 /// Assigns YAML anchors to long values that several routes share.
-struct Repetitions {
+struct YAMLAnchors {
     private static let minimumLength = 36
 
     private var names: [(value: Setting, name: String)] = []
     private var written: Set<String> = []
 
     /// Finds the repeated values in the routes.
-    init(_ routes: [WrittenRoute]) {
+    init(_ routes: [ImportedRoute]) {
         var counted: [(key: String, value: Setting, count: Int)] = []
-        for entry in routes.flatMap(\.settings.entries) where Writer.flow(entry.value).count >= Self.minimumLength {
+        for entry in routes.flatMap(\.settings.entries) where YAMLWriter.flow(entry.value).count >= Self.minimumLength {
             if let index = counted.firstIndex(where: { $0.key == entry.key && $0.value == entry.value }) {
                 counted[index].count += 1
             } else {
@@ -19,7 +19,7 @@ struct Repetitions {
         }
         for found in counted where found.count > 1 {
             let name = found.key.replacing("_", with: "-")
-            names.append((found.value, Naming.free(name, taken: names.map(\.name))))
+            names.append((found.value, NameSanitizer.free(name, taken: names.map(\.name))))
         }
     }
 

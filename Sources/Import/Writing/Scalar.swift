@@ -1,13 +1,13 @@
 import Base
 
 /// Formats YAML scalars, quoting only when necessary.
-enum Scalar {
+enum YAMLScalar {
     /// Formats a string.
     ///
     /// `isInFlow` is true inside braces or brackets.
     static func written(_ text: String, isInFlow: Bool) -> String {
         if isPlain(text, isInFlow: isInFlow) { return text }
-        let isPrintable = text.unicodeScalars.allSatisfy(PlainText.isHarmless)
+        let isPrintable = text.unicodeScalars.allSatisfy(TextSanitizer.isHarmless)
         if isPrintable, text.contains("\\") || text.contains("\"") {
             return "'" + text.replacing("'", with: "''") + "'"
         }
@@ -21,7 +21,7 @@ enum Scalar {
         case "\n": "\\n"
         case "\t": "\\t"
         case "\r": "\\r"
-        case _ where PlainText.isHarmless(scalar): String(scalar)
+        case _ where TextSanitizer.isHarmless(scalar): String(scalar)
         default: "\\U" + String(UInt64(scalar.value) + 0x1_0000_0000, radix: 16).dropFirst()
         }
     }

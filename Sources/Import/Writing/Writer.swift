@@ -1,17 +1,17 @@
 import ApusConfiguration
 
 /// Writes a configuration as readable YAML: flow style for small mappings, block style otherwise.
-struct Writer {
+struct YAMLWriter {
     /// The maximum width of a flow-style line.
     private static let width = 100
     private static let commentWidth = 118
 
     private var text = ""
-    private var repetitions: Repetitions
+    private var repetitions: YAMLAnchors
 
     /// Renders a configuration and its comments.
-    static func text(of site: Site) -> String {
-        var writer = Self(repetitions: Repetitions(site.writtenRoutes))
+    static func text(of site: ImportedConfig) -> String {
+        var writer = Self(repetitions: YAMLAnchors(site.writtenRoutes))
         writer.comment(site.comments, indent: 0)
         if !site.comments.isEmpty { writer.text += "\n" }
         writer.text += "listeners:\n"
@@ -19,8 +19,8 @@ struct Writer {
         writer.text += "\npools:\n"
         for pool in site.pools {
             writer.comment(pool.comments, indent: 2)
-            writer.line(2, Scalar.written(pool.name, isInFlow: false) + ":")
-            writer.entries(Order.sorted(pool.settings), indent: 4)
+            writer.line(2, YAMLScalar.written(pool.name, isInFlow: false) + ":")
+            writer.entries(YAMLKeyOrder.sorted(pool.settings), indent: 4)
         }
         for entry in site.settings.entries {
             writer.text += "\n"
@@ -35,14 +35,14 @@ struct Writer {
 
     // MARK: Listeners
 
-    private mutating func listener(_ index: Int, of listeners: [Site.Listener]) {
+    private mutating func listener(_ index: Int, of listeners: [ImportedConfig.Listener]) {
         let listener = listeners[index]
         comment(listener.comments, indent: 2)
-        line(2, Scalar.written(listener.name, isInFlow: false) + ":")
+        line(2, YAMLScalar.written(listener.name, isInFlow: false) + ":")
         var settings = listener.settings
         settings["address"] = .text(listener.address)
         if listener.kind != .http { settings["protocol"] = .text(listener.kind.rawValue) }
-        entries(Order.sorted(settings), indent: 4)
+        entries(YAMLKeyOrder.sorted(settings), indent: 4)
         if let route = listener.routes.first, listener.routes.count == 1, route.isPlain {
             comment(route.comments, indent: 4)
             return entries(route.target, indent: 4)
@@ -55,18 +55,18 @@ struct Writer {
         for route in listener.routes { self.route(route) }
     }
 
-    private static func anchor(_ listener: Site.Listener) -> String {
+    private static func anchor(_ listener: ImportedConfig.Listener) -> String {
         String(listener.name.map { $0.isLetter || $0.isNumber || $0 == "-" ? $0 : "-" })
     }
 
-    private mutating func route(_ route: WrittenRoute) {
+    private mutating func route(_ route: ImportedRoute) {
         comment(route.comments, indent: 6)
         var all = Settings()
         let replacesPrefix = route.settings["rewrite.path_prefix"] ?? route.target["redirect.path_prefix"]
         let match = route.match.settings(replacesPrefix: replacesPrefix != nil)
         if !match.isEmpty { all["match"] = .mapping(match) }
         all.entries += route.settings.entries + route.target.entries
-        element(.mapping(Order.sorted(all)), indent: 6, isBlock: true)
+        element(.mapping(YAMLKeyOrder.sorted(all)), indent: 6, isBlock: true)
     }
 
     // MARK: Values
@@ -76,12 +76,12 @@ struct Writer {
     }
 
     private mutating func entry(_ key: String, _ value: Setting, indent: Int) {
-        var name = Scalar.written(key, isInFlow: false) + ":"
+        var name = YAMLScalar.written(key, isInFlow: false) + ":"
         if let mark = repetitions.mark(value) {
             name += " " + mark.text
             if mark.isReference { return line(indent, name) }
         }
-        let flow = value.text.map { Scalar.written($0, isInFlow: false) } ?? Self.flow(value)
+        let flow = value.text.map { YAMLScalar.written($0, isInFlow: false) } ?? Self.flow(value)
         let isList = key == "backends" && value.elements.count > 1
         if !isList && indent + name.count + flow.count < Self.width || value.text != nil {
             return line(indent, "\(name) \(flow)")
@@ -89,7 +89,7 @@ struct Writer {
         line(indent, name)
         switch value {
         case .text: break
-        case .mapping(let settings): entries(Order.sorted(settings), indent: indent + 2)
+        case .mapping(let settings): entries(YAMLKeyOrder.sorted(settings), indent: indent + 2)
         case .list(let elements): for element in elements { self.element(element, indent: indent + 2) }
         }
     }
@@ -98,7 +98,7 @@ struct Writer {
     ///
     /// `isBlock` forces block style.
     private mutating func element(_ value: Setting, indent: Int, isBlock: Bool = false) {
-        let flow = value.text.map { Scalar.written($0, isInFlow: false) } ?? Self.flow(value)
+        let flow = value.text.map { YAMLScalar.written($0, isInFlow: false) } ?? Self.flow(value)
         guard case .mapping(let settings) = value, isBlock || indent + flow.count >= Self.width else {
             return line(indent, "- \(flow)")
         }
@@ -112,11 +112,11 @@ struct Writer {
     /// Renders a value in flow style, on one line.
     static func flow(_ value: Setting) -> String {
         switch value {
-        case .text(let text): Scalar.written(text, isInFlow: true)
+        case .text(let text): YAMLScalar.written(text, isInFlow: true)
         case .list(let elements): "[" + elements.map(flow).joined(separator: ", ") + "]"
         case .mapping(let settings):
             "{"
-                + Order.sorted(settings).entries.map { "\(Scalar.written($0.key, isInFlow: true)): \(flow($0.value))" }
+                + YAMLKeyOrder.sorted(settings).entries.map { "\(YAMLScalar.written($0.key, isInFlow: true)): \(flow($0.value))" }
                 .joined(separator: ", ") + "}"
         }
     }
@@ -138,7 +138,7 @@ struct Writer {
     }
 }
 
-extension WrittenRoute {
+extension ImportedRoute {
     /// Whether the route only names a pool.
     fileprivate var isPlain: Bool { match.isEmpty && settings.isEmpty && target["pool"] != nil }
 
@@ -150,17 +150,17 @@ extension WrittenRoute {
     }
 }
 
-extension Site.Listener {
+extension ImportedConfig.Listener {
     fileprivate func hasRoutes(of other: Self) -> Bool {
         kind == other.kind && routes.map(\.withoutComments) == other.routes.map(\.withoutComments)
     }
 }
 
-extension Site {
+extension ImportedConfig {
     /// The routes to write.
     ///
     /// Listeners with identical routes alias the first.
-    fileprivate var writtenRoutes: [WrittenRoute] {
+    fileprivate var writtenRoutes: [ImportedRoute] {
         listeners.indices.filter { index in !listeners[..<index].contains { $0.hasRoutes(of: listeners[index]) } }
             .flatMap { listeners[$0].routes }
     }

@@ -12,10 +12,10 @@ struct GatewayListener {
     private(set) var kinds: [String] = []
     private(set) var certificates: [SuppliedCertificate] = []
     /// The reason why the listener is not accepted, if any.
-    private var refusal: GatewayFlaw?
-    private var conflict: GatewayFlaw?
-    private var wrongKind: GatewayFlaw?
-    private var wrongCertificate: GatewayFlaw?
+    private var refusal: GatewayError?
+    private var conflict: GatewayError?
+    private var wrongKind: GatewayError?
+    private var wrongCertificate: GatewayError?
     /// The origins of the attached routes.
     var attached: Set<String> = []
 
@@ -29,34 +29,34 @@ struct GatewayListener {
     init(
         _ spec: Gateway.Listener,
         of gateway: Gateway.Spec,
-        models: [IngressSite.Listener],
-        certificate: (ObjectReference) throws(GatewayFlaw) -> SuppliedCertificate
+        models: [IngressRouteBuilder.Listener],
+        certificate: (ObjectReference) throws(GatewayError) -> SuppliedCertificate
     ) {
         (self.spec, host) = (spec, GatewayHost(spec.hostname))
         model = spec.isHTTP ? models.first { $0.isSecure == spec.isSecure }?.name : nil
         guard model != nil else {
             let why = spec.isHTTP ? "the nodes have no listener for it" : "Apus serves HTTP and HTTPS"
-            refusal = GatewayFlaw("UnsupportedProtocol", "\(spec.protocol) is not served: \(why)")
+            refusal = GatewayError("UnsupportedProtocol", "\(spec.protocol) is not served: \(why)")
             return
         }
         readKinds()
         let others = gateway.listeners.filter { $0.port == spec.port && $0.isHTTP && $0.name != spec.name }
         if let other = others.first(where: { $0.protocol != spec.protocol }) {
-            conflict = GatewayFlaw("ProtocolConflict", "the listener \(other.name) has another protocol on its port")
+            conflict = GatewayError("ProtocolConflict", "the listener \(other.name) has another protocol on its port")
         } else if let other = others.first(where: { $0.hostname == spec.hostname }) {
-            conflict = GatewayFlaw("HostnameConflict", "the listener \(other.name) has the same port and host")
+            conflict = GatewayError("HostnameConflict", "the listener \(other.name) has the same port and host")
         }
         refusal = conflict
-        if !host.isAll, !Names.isDomain(String(host.text.trimmingPrefix("*."))) {
-            refusal = GatewayFlaw("UnsupportedValue", "invalid hostname")
+        if !host.isAll, !NameSyntax.isDomain(String(host.text.trimmingPrefix("*."))) {
+            refusal = GatewayError("UnsupportedValue", "invalid hostname")
         }
         guard spec.isSecure else { return }
         if gateway.tls?.frontend != nil || spec.tls?.frontendValidation != nil {
-            refusal = GatewayFlaw("UnsupportedValue", "client certificate validation is not supported on Gateways")
+            refusal = GatewayError("UnsupportedValue", "client certificate validation is not supported on Gateways")
         }
-        do throws(GatewayFlaw) {
+        do throws(GatewayError) {
             for reference in spec.tls?.certificateRefs ?? [] { certificates.append(try certificate(reference)) }
-            if certificates.isEmpty { throw GatewayFlaw("InvalidCertificateRef", "certificateRefs is empty") }
+            if certificates.isEmpty { throw GatewayError("InvalidCertificateRef", "certificateRefs is empty") }
         } catch {
             wrongCertificate = error
         }
@@ -67,7 +67,7 @@ struct GatewayListener {
         let own = named.filter { $0.group ?? GatewayAPI.group == GatewayAPI.group }.map(\.kind)
         kinds = Self.routeKinds.filter { named.isEmpty || own.contains($0) }
         if own.count < named.count || !own.allSatisfy(Self.routeKinds.contains) {
-            wrongKind = GatewayFlaw("InvalidRouteKinds", "Apus serves only the kinds HTTPRoute and GRPCRoute")
+            wrongKind = GatewayError("InvalidRouteKinds", "Apus serves only the kinds HTTPRoute and GRPCRoute")
         }
     }
 
@@ -77,10 +77,10 @@ struct GatewayListener {
     var canServe: Bool { refusal == nil && wrongCertificate == nil }
 
     /// The listener's first validation error, if any.
-    var flaw: GatewayFlaw? { refusal ?? wrongCertificate ?? wrongKind }
+    var flaw: GatewayError? { refusal ?? wrongCertificate ?? wrongKind }
 
     /// Whether `allowedRoutes` admits a route of this kind and namespace.
-    func allows(_ kind: String, of namespace: String, in objects: KnownObjects, home: String) -> Bool {
+    func allows(_ kind: String, of namespace: String, in objects: KubernetesObjects, home: String) -> Bool {
         guard kinds.contains(kind) else { return false }
         let rule = spec.allowedRoutes?.namespaces
         switch rule?.from ?? "Same" {
@@ -96,8 +96,8 @@ struct GatewayListener {
     /// The listener's status.
     ///
     /// `pendingReason` explains why it has no port yet.
-    func status(wait: GatewayFlaw?) -> GatewayStatus.Listener {
-        let unusable = (refusal ?? wrongCertificate).map { GatewayFlaw("Invalid", $0.message) }
+    func status(wait: GatewayError?) -> GatewayStatus.Listener {
+        let unusable = (refusal ?? wrongCertificate).map { GatewayError("Invalid", $0.message) }
         return GatewayStatus.Listener(
             name: spec.name,
             supportedKinds: kinds.map { .init(group: GatewayAPI.group, kind: $0) },
@@ -106,7 +106,7 @@ struct GatewayListener {
                 StatusCondition("Accepted", unless: refusal),
                 StatusCondition("Programmed", unless: unusable ?? wait),
                 StatusCondition("ResolvedRefs", unless: wrongCertificate ?? wrongKind),
-                StatusCondition("Conflicted", holds: conflict != nil, conflict ?? GatewayFlaw("NoConflicts", "")),
+                StatusCondition("Conflicted", holds: conflict != nil, conflict ?? GatewayError("NoConflicts", "")),
             ]
         )
     }

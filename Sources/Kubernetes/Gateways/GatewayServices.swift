@@ -25,7 +25,7 @@ struct GatewayServices {
     /// The API writes needed to reconcile the Services.
     private(set) var changes: [IngressReporter.Report] = []
 
-    init(_ settings: GatewaySettings, in objects: KnownObjects) {
+    init(_ settings: GatewaySettings, in objects: KubernetesObjects) {
         (self.settings, model) = (settings, objects.services[settings.service])
         namespace = String(settings.service.prefix { $0 != "/" })
         modelName = String(settings.service.dropFirst(namespace.count + 1))
@@ -49,7 +49,7 @@ struct GatewayServices {
     /// It includes a hash of the UID, so other Gateways cannot force a collision.
     func name(for gateway: ObjectMetadata) -> String {
         let words = "\(modelName)-\(gateway.name)".replacing(".", with: "-").prefix(46)
-        return "\(words)-\(String(Mixing.hash(gateway.uid ?? gateway.key), radix: 16))"
+        return "\(words)-\(String(HashMixer.hash(gateway.uid ?? gateway.key), radix: 16))"
     }
 
     /// The current target port for each port of a Gateway.
@@ -60,22 +60,22 @@ struct GatewayServices {
     /// Reconciles a Gateway's Service with these ports.
     ///
     /// Returns the reason if it is not ready.
-    mutating func need(_ ports: Set<Int>, for gateway: ObjectMetadata) -> GatewayFlaw? {
+    mutating func need(_ ports: Set<Int>, for gateway: ObjectMetadata) -> GatewayError? {
         guard let model, model.spec.selector != nil else {
-            return GatewayFlaw("NoResources", "the Service \(settings.service) is missing or has no selector")
+            return GatewayError("NoResources", "the Service \(settings.service) is missing or has no selector")
         }
         let (name, present) = (name(for: gateway), self.ports(of: gateway))
         var wanted: [Int: Int] = [:]
         for port in ports.sorted() { wanted[port] = present[port] ?? takePort(for: "\(name) \(port)") }
         guard wanted.count == ports.count else {
-            return GatewayFlaw("NoResources", "all \(settings.ports.count) ports of the nodes are in use")
+            return GatewayError("NoResources", "all \(settings.ports.count) ports of the nodes are in use")
         }
         write(name, wanted, for: gateway, like: model)
         guard ports.allSatisfy({ present[$0] != nil }) else {
-            return GatewayFlaw("Pending", "the Service \(namespace)/\(name) is not updated yet")
+            return GatewayError("Pending", "the Service \(namespace)/\(name) is not updated yet")
         }
         guard addresses(of: gateway).isEmpty else { return nil }
-        return GatewayFlaw("AddressNotAssigned", "the Service \(namespace)/\(name) has no address yet")
+        return GatewayError("AddressNotAssigned", "the Service \(namespace)/\(name) has no address yet")
     }
 
     /// Queues the deletion of the Services of all other Gateways.
@@ -90,7 +90,7 @@ struct GatewayServices {
     /// Allocates a port, starting at a hash so that a just-released port is rarely reused for another Gateway.
     private mutating func takePort(for text: String) -> Int? {
         let all = settings.ports
-        let start = Int(Mixing.hash(text) % UInt64(all.count))
+        let start = Int(HashMixer.hash(text) % UInt64(all.count))
         let free = (0..<all.count).lazy.map { all.lowerBound + (start + $0) % all.count }.first { [taken] in
             !taken.contains($0)
         }
@@ -98,7 +98,7 @@ struct GatewayServices {
         return free
     }
 
-    private struct Written: Encodable {
+    private struct ServiceManifest: Encodable {
         var metadata: Metadata
         var spec: ServiceObject.Spec
 
@@ -129,7 +129,7 @@ struct GatewayServices {
         let owner = ["apiVersion": "v1", "kind": "Service", "name": modelName, "uid": model.metadata.uid]
         var annotations = settings.annotations
         annotations[ObjectMetadata.ownLabelPrefix + "gateway"] = gateway.key
-        var service = Written(
+        var service = ServiceManifest(
             metadata: .init(
                 name: name,
                 labels: [Self.modelLabel: modelName],
@@ -141,7 +141,7 @@ struct GatewayServices {
         let encoder = JSONEncoder()
         encoder.outputFormatting = .sortedKeys
         let text = String(decoding: (try? encoder.encode(service)) ?? Data(), as: UTF8.self)
-        let digest = String(Mixing.hash(text), radix: 16)
+        let digest = String(HashMixer.hash(text), radix: 16)
         service.metadata.labels[Self.digestLabel] = digest
         let present = services[name]
         guard present?.metadata.labels?[Self.digestLabel] != digest || present?.spec.ports != spec.ports else { return }

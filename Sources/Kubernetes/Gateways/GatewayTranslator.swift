@@ -5,7 +5,7 @@ import ApusConfiguration
 /// Routes are cached and translated again only when their inputs change.
 struct GatewayTranslator: Sendable {
     struct Outcome {
-        var added = Contribution()
+        var added = TranslatedConfig()
         /// See ``Translation/writes``.
         var writes: [any PendingWrite] = []
     }
@@ -15,9 +15,9 @@ struct GatewayTranslator: Sendable {
     /// It is a class so that successive caches share it.
     private final class Translated: Sendable {
         let route: ServedRoute
-        let site: RouteSite.Outcome
+        let site: GatewayRouteBuilder.Outcome
 
-        init(_ route: ServedRoute, _ site: RouteSite.Outcome) { (self.route, self.site) = (route, site) }
+        init(_ route: ServedRoute, _ site: GatewayRouteBuilder.Outcome) { (self.route, self.site) = (route, site) }
     }
 
     /// The `supportedFeatures` of the GatewayClass status, in alphabetical order.
@@ -33,14 +33,14 @@ struct GatewayTranslator: Sendable {
 
     private let source: KubernetesSource
     private let settings: GatewaySettings
-    private let checks: IngressController.Checks
+    private let checks: IngressController.Validators
     /// Cached translations by route origin.
     private var known: [String: Translated] = [:]
     /// Caches whether each referenced certificate is usable.
     private var usable: [SuppliedCertificate: Bool] = [:]
 
     /// Returns nil if Gateway API is disabled.
-    init?(_ source: KubernetesSource, checks: IngressController.Checks) {
+    init?(_ source: KubernetesSource, checks: IngressController.Validators) {
         guard let settings = source.gateways else { return nil }
         (self.source, self.settings, self.checks) = (source, settings, checks)
     }
@@ -48,9 +48,9 @@ struct GatewayTranslator: Sendable {
     /// Translates all Gateway API objects.
     ///
     /// `listeners` are the configured listeners that serve Ingresses.
-    mutating func translate(_ objects: KnownObjects, for listeners: [IngressSite.Listener]) -> Outcome {
+    mutating func translate(_ objects: KubernetesObjects, for listeners: [IngressRouteBuilder.Listener]) -> Outcome {
         var outcome = Outcome()
-        let grants = GrantBook(objects)
+        let grants = ReferenceGrantIndex(objects)
         let classes = objects.gatewayClasses.filter { $0.value.spec.controllerName == settings.controller }
         for own in classes.values.sorted(by: { $0.metadata.name < $1.metadata.name }) {
             let status = GatewayClassStatus(
@@ -86,22 +86,22 @@ struct GatewayTranslator: Sendable {
     /// The Gateways to serve, oldest first.
     private mutating func gateways(
         of classes: [String: GatewayObject<GatewayClass>],
-        in objects: KnownObjects,
-        _ grants: GrantBook,
-        models: [IngressSite.Listener]
+        in objects: KubernetesObjects,
+        _ grants: ReferenceGrantIndex,
+        models: [IngressRouteBuilder.Listener]
     ) -> [ServedGateway] {
         let (remembered, checks) = (usable, checks)
         var usable: [SuppliedCertificate: Bool] = [:]
-        func certificate(_ reference: ObjectReference, from home: String) throws(GatewayFlaw) -> SuppliedCertificate {
+        func certificate(_ reference: ObjectReference, from home: String) throws(GatewayError) -> SuppliedCertificate {
             guard reference.isOf(kind: "Secret") else {
-                throw GatewayFlaw("InvalidCertificateRef", "the certificate \(reference.name) is not a Secret")
+                throw GatewayError("InvalidCertificateRef", "the certificate \(reference.name) is not a Secret")
             }
             let key = try grants.key(of: reference, to: "Secret", from: Gateway.name, in: home)
             if let certificate = objects.secrets[key]?.certificate {
                 usable[certificate] = usable[certificate] ?? remembered[certificate] ?? checks.isUsable(certificate)
                 if usable[certificate] == true { return certificate }
             }
-            throw GatewayFlaw(
+            throw GatewayError(
                 "InvalidCertificateRef",
                 "the Secret \(key) is missing, or has no usable tls.crt and tls.key"
             )
@@ -112,7 +112,7 @@ struct GatewayTranslator: Sendable {
                 source.serves(namespace: object.metadata.home, in: objects)
             else { continue }
             let listeners = object.spec.listeners.map { spec in
-                GatewayListener(spec, of: object.spec, models: models) { reference throws(GatewayFlaw) in
+                GatewayListener(spec, of: object.spec, models: models) { reference throws(GatewayError) in
                     try certificate(reference, from: object.metadata.home)
                 }
             }
@@ -126,8 +126,8 @@ struct GatewayTranslator: Sendable {
     // MARK: Routes
 
     private mutating func translateRoutes(
-        in objects: KnownObjects,
-        _ grants: GrantBook,
+        in objects: KubernetesObjects,
+        _ grants: ReferenceGrantIndex,
         for gateways: [String: ServedGateway],
         into outcome: inout Outcome
     ) {
@@ -146,7 +146,7 @@ struct GatewayTranslator: Sendable {
                 route.lookUp(in: objects, by: grants)
                 let translated =
                     remembered[route.origin].flatMap { $0.route == route ? $0 : nil }
-                    ?? Translated(route, RouteSite(route, checkRegex: checks.regex).translate())
+                    ?? Translated(route, GatewayRouteBuilder(route, checkRegex: checks.regex).translate())
                 known[route.origin] = translated
                 status.parents = add(translated, with: parents, to: &outcome)
             } else if all[index].status?.parents.contains(where: { $0.controllerName == settings.controller }) != true {
@@ -165,7 +165,7 @@ struct GatewayTranslator: Sendable {
         var reference: ObjectReference
         var gateway: ServedGateway
         var attachments: [ServedGateway.Attachment] = []
-        var refusal: GatewayFlaw?
+        var refusal: GatewayError?
     }
 
     /// Attaches a route to listeners.
@@ -174,7 +174,7 @@ struct GatewayTranslator: Sendable {
     private static func attach(
         _ route: inout ServedRoute,
         to gateways: [String: ServedGateway],
-        in objects: KnownObjects
+        in objects: KubernetesObjects
     )
         -> [Parent]
     {
@@ -182,7 +182,7 @@ struct GatewayTranslator: Sendable {
         for reference in route.spec.parentRefs ?? [] where reference.isOf(kind: Gateway.name, group: GatewayAPI.group) {
             guard let gateway = gateways[reference.key(from: route.metadata.home)] else { continue }
             var parent = Parent(reference: reference, gateway: gateway)
-            do throws(GatewayFlaw) {
+            do throws(GatewayError) {
                 parent.attachments = try gateway.attachments(of: route, by: reference, in: objects)
             } catch {
                 parent.refusal = error
@@ -209,12 +209,12 @@ struct GatewayTranslator: Sendable {
         outcome.added.faults +=
             site.faults
             + flaws.compactMap { path, flaw in
-                flaw.map { PartFault(origin: route.origin, path: path, message: $0.message) }
+                flaw.map { FragmentError(origin: route.origin, path: path, message: $0.message) }
             }
         let dropped = site.dropped.isEmpty ? nil : site.dropped.joined(separator: "; ")
         let isLost = site.dropped.count == route.spec.rules?.count
         return parents.map { parent in
-            let refusal = parent.refusal ?? (isLost ? dropped.map(GatewayFlaw.unsupported) : nil)
+            let refusal = parent.refusal ?? (isLost ? dropped.map(GatewayError.unsupported) : nil)
             var conditions = [
                 StatusCondition("Accepted", unless: refusal), StatusCondition("ResolvedRefs", unless: unresolved),
             ]
@@ -236,8 +236,8 @@ struct GatewayTranslator: Sendable {
 }
 
 extension GatewayClass.Spec {
-    fileprivate var refusal: GatewayFlaw? {
-        parametersRef.map { _ in GatewayFlaw("InvalidParameters", "parametersRef is not supported on a GatewayClass") }
+    fileprivate var refusal: GatewayError? {
+        parametersRef.map { _ in GatewayError("InvalidParameters", "parametersRef is not supported on a GatewayClass") }
     }
 }
 
@@ -245,18 +245,18 @@ extension Gateway.Spec {
     /// The reason to reject the Gateway, if any.
     ///
     /// Ignoring its annotations could make an internal Gateway public.
-    fileprivate func refusal(by settings: GatewaySettings) -> GatewayFlaw? {
+    fileprivate func refusal(by settings: GatewaySettings) -> GatewayError? {
         guard infrastructure?.parametersRef == nil else {
-            return GatewayFlaw("InvalidParameters", "parametersRef is not supported on a Gateway")
+            return GatewayError("InvalidParameters", "parametersRef is not supported on a Gateway")
         }
         let foreign = (infrastructure?.annotations ?? [:]).filter { settings.annotations[$0.key] != $0.value }
         if let name = foreign.keys.min() {
-            return GatewayFlaw(
+            return GatewayError(
                 "Invalid",
                 "the annotation \(name) is not configured for Gateway Services in Apus"
             )
         }
         guard addresses?.contains(where: { $0.value?.isEmpty == false }) == true else { return nil }
-        return GatewayFlaw("UnsupportedAddress", "a Gateway gets the address of its Service, and cannot choose one")
+        return GatewayError("UnsupportedAddress", "a Gateway gets the address of its Service, and cannot choose one")
     }
 }

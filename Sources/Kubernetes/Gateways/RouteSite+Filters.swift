@@ -1,14 +1,14 @@
 import ApusConfiguration
 
 /// Translates the filters and timeouts of a rule.
-extension RouteSite {
+extension GatewayRouteBuilder {
     /// The maximum timeout in milliseconds, also used for "no timeout".
     private static let timeoutMax = 86_400_000
     /// Long timeouts for gRPC: a GRPCRoute cannot set any, calls have deadlines, and streams are often idle.
     private static let callTimeouts: Setting = ["response": "1h", "idle": "1h", "body": "1h"]
 
     /// Translates everything in a rule except its matches.
-    func actions(of written: RouteSpec.Rule) throws(GatewayFlaw) -> Rule {
+    func actions(of written: RouteSpec.Rule) throws(GatewayError) -> Rule {
         let backends = (written.backendRefs ?? []).filter { $0.weight ?? 1 > 0 }
         let common = backends.first?.filters ?? []
         guard backends.allSatisfy({ $0.filters ?? [] == common }) else {
@@ -47,18 +47,18 @@ extension RouteSite {
     }
 
     /// Rejects a string that Apus would expand as a template, because values from objects must stay literal.
-    private static func expectText(_ text: String?) throws(GatewayFlaw) {
+    private static func expectText(_ text: String?) throws(GatewayError) {
         guard let text, Template(text).hasValues else { return }
         throw .unsupported("values must not contain ${} variables")
     }
 
-    private static func expectText(_ destination: RouteSpec.Destination) throws(GatewayFlaw) {
+    private static func expectText(_ destination: RouteSpec.Destination) throws(GatewayError) {
         try expectText(destination.hostname)
         try expectText(destination.path?.entry?.value.text)
     }
 
     /// Merges header modifier filters in order.
-    private static func changes(_ filters: [RouteSpec.FieldChanges]) throws(GatewayFlaw) -> Setting? {
+    private static func changes(_ filters: [RouteSpec.HeaderModifier]) throws(GatewayError) -> Setting? {
         // For each header: whether existing values are dropped, and the values to add.
         var fields: [String: (isDropped: Bool, values: [Setting])] = [:]
         for filter in filters {
@@ -113,7 +113,7 @@ extension RouteSite {
     /// Translates timeouts.
     ///
     /// The shorter of the two limits the wait for the response to start.
-    private static func timeouts(_ written: RouteSpec.Timeouts) throws(GatewayFlaw) -> Setting? {
+    private static func timeouts(_ written: RouteSpec.Timeouts) throws(GatewayError) -> Setting? {
         var limits: [Int] = []
         for text in [written.request, written.backendRequest].compactMap(\.self) {
             guard text.wholeMatch(of: #/(?:[0-9]{1,5}(?:h|ms|m|s)){1,4}/#) != nil else {
@@ -128,7 +128,7 @@ extension RouteSite {
         return isLong ? ["response": "\(limit)ms", "idle": "\(limit)ms"] : ["response": "\(limit)ms"]
     }
 
-    private static func allow(_ written: RouteSpec.CrossOrigin, in rule: inout Rule) {
+    private static func allow(_ written: RouteSpec.CORS, in rule: inout Rule) {
         guard let origins = written.allowOrigins, !origins.isEmpty else { return }
         var cors = Settings()
         // Without a list, Apus allows everything, but Gateway API allows only CORS-safelisted values.
@@ -158,7 +158,7 @@ extension RouteSite {
     }
 }
 
-extension RouteSpec.PathChange {
+extension RouteSpec.PathModifier {
     /// The key and value to set under `rewrite` or `redirect`.
     fileprivate var entry: (key: String, value: Setting)? {
         guard let path = replaceFullPath ?? replacePrefixMatch else { return nil }

@@ -1,9 +1,9 @@
 import ApusConfiguration
 
 /// Translates the matches of a rule.
-extension RouteSite {
+extension GatewayRouteBuilder {
     /// The keys of `match`, without the hosts.
-    func conditions(of written: RouteSpec.Match) throws(GatewayFlaw) -> Settings {
+    func conditions(of written: RouteSpec.Match) throws(GatewayError) -> Settings {
         var match = Settings()
         if case .call(let call) = written.method {
             try addPath(of: call, to: &match)
@@ -27,7 +27,7 @@ extension RouteSite {
     }
 
     /// Translates a gRPC method match into a match on the path `/SERVICE/METHOD`.
-    private func addPath(of call: RouteSpec.Call, to match: inout Settings) throws(GatewayFlaw) {
+    private func addPath(of call: RouteSpec.GRPCMethod, to match: inout Settings) throws(GatewayError) {
         if try Self.isExpression(call.type) {
             match["path_regex"] = "/(?:\(call.service ?? "[^/]+"))/(?:\(call.method ?? "[^/]+"))"
         } else if let service = call.service {
@@ -40,11 +40,11 @@ extension RouteSite {
         }
     }
 
-    private static func isExpression(_ type: String?) throws(GatewayFlaw) -> Bool {
+    private static func isExpression(_ type: String?) throws(GatewayError) -> Bool {
         guard let type, type != "Exact" else { return false }
         guard type == "RegularExpression" else { throw unknown(type) }
         return true
     }
 
-    private static func unknown(_ type: String) -> GatewayFlaw { .unsupported("unsupported match type \(type)") }
+    private static func unknown(_ type: String) -> GatewayError { .unsupported("unsupported match type \(type)") }
 }

@@ -3,10 +3,10 @@ import ApusConfiguration
 /// Translates one HTTPRoute or GRPCRoute into routes and pools.
 ///
 /// An invalid rule responds with 500, so that its requests do not fall through to a broader rule.
-final class RouteSite {
+final class GatewayRouteBuilder {
     struct Outcome: Sendable {
-        var part: ConfigurationPart
-        var faults: [PartFault]
+        var part: ConfigurationFragment
+        var faults: [FragmentError]
         /// The Service ports whose endpoints the pools need.
         var ports: [ServicePort]
         /// The error message for each dropped rule.
@@ -46,15 +46,15 @@ final class RouteSite {
     var failureStatus: Setting { route.isGRPC ? 503 : 500 }
 
     func translate() -> Outcome {
-        var (rules, dropped, faults) = ([Rule](), [String](), [PartFault]())
+        var (rules, dropped, faults) = ([Rule](), [String](), [FragmentError]())
         for (index, written) in (route.spec.rules ?? []).enumerated() {
             let (rule, problem) = checked(written)
             let place = "spec.rules[\(index)]"
             rules.append(rule)
-            faults += rule.lost.map { PartFault(origin: route.origin, path: place, message: $0, isWarning: true) }
+            faults += rule.lost.map { FragmentError(origin: route.origin, path: place, message: $0, isWarning: true) }
             guard let problem else { continue }
             dropped.append("\(place): \(problem)")
-            faults.append(PartFault(origin: route.origin, path: place, message: problem))
+            faults.append(FragmentError(origin: route.origin, path: place, message: problem))
         }
         let part = part(of: route.places.isEmpty ? [] : rules, at: route.places)
         let ports = route.places.isEmpty ? [] : rules.flatMap { $0.backends.values.map(\.port) }
@@ -67,9 +67,9 @@ final class RouteSite {
     private func checked(_ written: RouteSpec.Rule) -> (rule: Rule, problem: String?) {
         var (matches, problem) = ([Settings](), String?.none)
         for match in written.matches.flatMap({ $0.isEmpty ? nil : $0 }) ?? [RouteSpec.Match()] {
-            do throws(GatewayFlaw) { matches.append(try conditions(of: match)) } catch { problem = error.message }
+            do throws(GatewayError) { matches.append(try conditions(of: match)) } catch { problem = error.message }
         }
-        do throws(GatewayFlaw) {
+        do throws(GatewayError) {
             var rule = try actions(of: written)
             rule.matches = matches
             problem = problem ?? self.problem(of: rule)
@@ -87,7 +87,7 @@ final class RouteSite {
             .errors(onListeners: [Self.trialPort.listener], checkRegex: checkRegex).first?.textForAuthor
     }
 
-    private func part(of rules: [Rule], at places: [ServedGateway.Port: Set<GatewayHost>]) -> ConfigurationPart {
+    private func part(of rules: [Rule], at places: [ServedGateway.Port: Set<GatewayHost>]) -> ConfigurationFragment {
         var (settings, lists) = (Settings(), [String: String]())
         for (name, backend) in rules.flatMap(\.backends).sorted(by: { $0.key < $1.key }) {
             let pool: Setting = ["algorithm": "least_connections", "protocol": backend.speaksHTTP2 ? "h2" : "http1"]
@@ -97,10 +97,10 @@ final class RouteSite {
             let routes = rules.flatMap { self.routes(of: $0, at: port, for: hosts) }
             if !routes.isEmpty { settings[["listeners", port.listener, "routes"]] = .list(routes) }
         }
-        var part = ConfigurationPart(origin: route.origin, created: route.metadata.created, settings: settings)
+        var part = ConfigurationFragment(origin: route.origin, created: route.metadata.created, settings: settings)
         // An Ingress or another route kind may have the same name. Kubernetes names contain no underscore.
         let scope = "\(route.metadata.name).\(route.metadata.home)_\(route.isGRPC ? "grpc" : "http")"
-        part.ownScope = IngressSite.shortened(scope, to: 128)
+        part.ownScope = IngressRouteBuilder.shortened(scope, to: 128)
         (part.source, part.lists, part.writtenPaths) = (.kubernetes, lists, writtenPaths)
         for port in places.keys { part.listenerModels[port.listener] = port.model }
         return part
@@ -115,7 +115,7 @@ final class RouteSite {
             rule.matches.map { match in
                 var match = match
                 match["host"] = host
-                return .mapping(IngressSite.route(match, .mapping(keys)))
+                return .mapping(IngressRouteBuilder.route(match, .mapping(keys)))
             }
         }
     }
@@ -126,7 +126,7 @@ final class RouteSite {
     func addPool(for reference: ObjectReference, to rule: inout Rule) -> String? {
         guard case .success(let backend)? = route.backends[reference] else { return nil }
         let namespace = reference.namespace.flatMap { $0 == route.metadata.home ? nil : "\($0)." } ?? ""
-        let name = IngressSite.shortened("\(reference.name).\(namespace)\(backend.port.port.text)", to: 64)
+        let name = IngressRouteBuilder.shortened("\(reference.name).\(namespace)\(backend.port.port.text)", to: 64)
         rule.backends[name] = backend
         return name
     }
@@ -155,6 +155,6 @@ final class RouteSite {
     }
 }
 
-extension GatewayFlaw {
+extension GatewayError {
     static func unsupported(_ message: String) -> Self { Self("UnsupportedValue", message) }
 }

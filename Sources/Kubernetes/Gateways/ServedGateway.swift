@@ -27,16 +27,16 @@ final class ServedGateway {
     let object: GatewayObject<Gateway>
     private var listeners: [GatewayListener]
     /// The reason why the Gateway itself is not accepted, if any.
-    private let refusal: GatewayFlaw?
+    private let refusal: GatewayError?
     /// The reason why the Gateway has no ports or address yet, if any.
-    private var wait: GatewayFlaw?
+    private var wait: GatewayError?
     private var addresses: [String] = []
     /// Target ports by Gateway port.
     private var targets: [Int: Int] = [:]
     /// The hostnames of attached routes, by listener index and route kind.
     private var namedHosts: [Int: [String: Set<GatewayHost>]] = [:]
 
-    init(_ object: GatewayObject<Gateway>, refusal: GatewayFlaw?, listeners: [GatewayListener]) {
+    init(_ object: GatewayObject<Gateway>, refusal: GatewayError?, listeners: [GatewayListener]) {
         (self.object, self.refusal, self.listeners) = (object, refusal, listeners)
     }
 
@@ -56,7 +56,7 @@ final class ServedGateway {
         }
         let name = "gateway.\(target)@\(object.metadata.name).\(object.metadata.home)"
         return Port(
-            listener: IngressSite.shortened(name, to: 64),
+            listener: IngressRouteBuilder.shortened(name, to: 64),
             model: model,
             isSecure: listener.spec.isSecure,
             number: listener.spec.port
@@ -68,14 +68,14 @@ final class ServedGateway {
     /// Finds the listeners that accept a route for a parent reference.
     ///
     /// Older routes must be recorded first.
-    func attachments(of route: ServedRoute, by parent: ObjectReference, in objects: KnownObjects) throws(GatewayFlaw)
+    func attachments(of route: ServedRoute, by parent: ObjectReference, in objects: KubernetesObjects) throws(GatewayError)
         -> [Attachment]
     {
-        guard refusal == nil else { throw GatewayFlaw("NoMatchingParent", "the Gateway is not accepted") }
+        guard refusal == nil else { throw GatewayError("NoMatchingParent", "the Gateway is not accepted") }
         var found = Array(listeners.indices)
-        func keep(_ reason: String, _ message: String, _ holds: (Int) -> Bool) throws(GatewayFlaw) {
+        func keep(_ reason: String, _ message: String, _ holds: (Int) -> Bool) throws(GatewayError) {
             found = found.filter(holds)
-            if found.isEmpty { throw GatewayFlaw(reason, message) }
+            if found.isEmpty { throw GatewayError(reason, message) }
         }
         try keep("NoMatchingParent", "the Gateway has no listener of that name and port") { index in
             let spec = listeners[index].spec
@@ -120,21 +120,21 @@ final class ServedGateway {
     /// The Gateway's listeners as a configuration fragment.
     ///
     /// Requests that match no route of their listener get 404.
-    var part: ConfigurationPart {
+    var part: ConfigurationFragment {
         let open = Dictionary(grouping: listeners) { port(of: $0) }.compactMap { port, own in port.map { ($0, own) } }
-        var (settings, opened) = (Settings(), [OpenedListener]())
+        var (settings, opened) = (Settings(), [DynamicListener]())
         for (port, serving) in open.sorted(by: { $0.0.number < $1.0.number }) {
             guard let target = targets[port.number] else { continue }
             let certificates = Self.certificates(of: serving)
             opened.append(
-                OpenedListener(name: port.listener, model: port.model, port: target, certificates: certificates)
+                DynamicListener(name: port.listener, model: port.model, port: target, certificates: certificates)
             )
             let hosts = listeners.filter { $0.spec.port == port.number && $0.isAccepted && !$0.host.isAll }
             guard !hosts.isEmpty else { continue }
             let match: Setting = ["host": .list(hosts.map { .text($0.host.text) })]
             settings[["listeners", port.listener, "routes"]] = [["match": match, "respond": ["status": 404]]]
         }
-        var part = ConfigurationPart(origin: object.origin, created: object.metadata.created, settings: settings)
+        var part = ConfigurationFragment(origin: object.origin, created: object.metadata.created, settings: settings)
         (part.source, part.openedListeners) = (.kubernetes, opened)
         for listener in opened { part.listenerModels[listener.name] = listener.model }
         return part
@@ -160,16 +160,16 @@ final class ServedGateway {
         return all
     }
 
-    var faults: [PartFault] {
+    var faults: [FragmentError] {
         let own = [refusal, wait?.reason == "NoResources" ? wait : nil].map { (path: "", flaw: $0) }
         return (own + listeners.map { (path: "listener \($0.spec.name)", flaw: $0.flaw) }).compactMap { path, flaw in
-            flaw.map { PartFault(origin: object.origin, path: path, message: $0.message) }
+            flaw.map { FragmentError(origin: object.origin, path: path, message: $0.message) }
         }
     }
 
     var status: GatewayStatus {
         let refused = listeners.filter { !$0.isAccepted }.map(\.spec.name)
-        let partial = GatewayFlaw(
+        let partial = GatewayError(
             "ListenersNotValid",
             "listeners that are not accepted: \(refused.joined(separator: ", "))"
         )
@@ -178,14 +178,14 @@ final class ServedGateway {
             ? StatusCondition("Accepted", unless: refusal)
             : StatusCondition("Accepted", holds: refused.count < listeners.count, partial)
         let invalid = refusal?.message ?? (listeners.contains(where: \.canServe) ? nil : "no listener can serve")
-        let unusable = invalid.map { GatewayFlaw("Invalid", $0) }
+        let unusable = invalid.map { GatewayError("Invalid", $0) }
         return GatewayStatus(
             addresses: addresses.prefix(16).map {
                 .init(type: IPAddress($0) == nil ? "Hostname" : "IPAddress", value: $0)
             },
             conditions: [accepted, StatusCondition("Programmed", unless: unusable ?? wait)],
             listeners: listeners.map { listener in
-                let pending = GatewayFlaw("Pending", wait?.message ?? "")
+                let pending = GatewayError("Pending", wait?.message ?? "")
                 return listener.status(wait: port(of: listener) == nil ? unusable ?? pending : nil)
             }
         )

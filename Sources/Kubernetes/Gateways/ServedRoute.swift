@@ -15,7 +15,7 @@ struct ServedRoute: Equatable, Sendable {
     /// The route's hostnames, or one that matches all hosts.
     let hosts: [GatewayHost]
     /// The result of resolving each backend reference.
-    private(set) var backends: [ObjectReference: Result<Backend, GatewayFlaw>] = [:]
+    private(set) var backends: [ObjectReference: Result<Backend, GatewayError>] = [:]
     /// The route's hostnames on each Gateway port that it is attached to.
     var places: [ServedGateway.Port: Set<GatewayHost>] = [:]
 
@@ -27,9 +27,9 @@ struct ServedRoute: Equatable, Sendable {
 
     var isGRPC: Bool { kind == GRPCRoute.name }
 
-    mutating func lookUp(in objects: KnownObjects, by grants: GrantBook) {
+    mutating func lookUp(in objects: KubernetesObjects, by grants: ReferenceGrantIndex) {
         for reference in (spec.rules ?? []).flatMap(\.references) where backends[reference] == nil {
-            do throws(GatewayFlaw) {
+            do throws(GatewayError) {
                 let found = try backend(reference, in: objects, by: grants)
                 backends[reference] = .success(found)
             } catch {
@@ -39,37 +39,37 @@ struct ServedRoute: Equatable, Sendable {
     }
 
     /// The error for the first unresolved reference, if any.
-    var unresolved: GatewayFlaw? {
+    var unresolved: GatewayError? {
         for rule in spec.rules ?? [] {
             for reference in rule.references { if case .failure(let flaw)? = backends[reference] { return flaw } }
             if rule.allFilters.contains(where: { $0.type == "ExtensionRef" }) {
-                return GatewayFlaw("InvalidKind", "ExtensionRef filters are not supported")
+                return GatewayError("InvalidKind", "ExtensionRef filters are not supported")
             }
         }
         return nil
     }
 
-    private func backend(_ reference: ObjectReference, in objects: KnownObjects, by grants: GrantBook)
-        throws(GatewayFlaw) -> Backend
+    private func backend(_ reference: ObjectReference, in objects: KubernetesObjects, by grants: ReferenceGrantIndex)
+        throws(GatewayError) -> Backend
     {
         guard reference.isOf(kind: "Service") else {
-            throw GatewayFlaw("InvalidKind", "the backend \(reference.name) is not a Service")
+            throw GatewayError("InvalidKind", "the backend \(reference.name) is not a Service")
         }
         let key = try grants.key(of: reference, to: "Service", from: kind, in: metadata.home)
         guard let service = objects.services[key] else {
-            throw GatewayFlaw("BackendNotFound", "the Service \(key) does not exist")
+            throw GatewayError("BackendNotFound", "the Service \(key) does not exist")
         }
         // An ExternalName could point to another namespace without a ReferenceGrant.
         guard service.externalHost == nil else {
-            throw GatewayFlaw("InvalidKind", "the Service \(key) is of the type ExternalName")
+            throw GatewayError("InvalidKind", "the Service \(key) is of the type ExternalName")
         }
         let wanted = Ingress.Port(number: reference.port)
         guard let port = service.port(wanted) else {
-            throw GatewayFlaw("BackendNotFound", "the Service \(key) has no TCP port \(wanted.text)")
+            throw GatewayError("BackendNotFound", "the Service \(key) has no TCP port \(wanted.text)")
         }
         let name = port.appProtocol?.lowercased() ?? ""
         guard !["https", "kubernetes.io/wss"].contains(name) else {
-            throw GatewayFlaw(
+            throw GatewayError(
                 "UnsupportedProtocol",
                 "the Service \(key) requires TLS, which is not supported for route backends"
             )

@@ -7,16 +7,16 @@ protocol APIObject: Codable, Equatable, Sendable {
     /// The group, version and resource name in API paths, such as `("api/v1", "services")`.
     static var resource: (group: String, name: String) { get }
     /// The table that stores objects of this kind by ``ObjectMetadata/key``.
-    static var table: WritableKeyPath<KnownObjects, [String: Self]> { get }
+    static var table: WritableKeyPath<KubernetesObjects, [String: Self]> { get }
 
     var metadata: ObjectMetadata { get }
 
     /// Records the work needed after an object is added, updated or deleted.
-    static func note(_ old: Self?, _ new: Self?, in objects: inout KnownObjects)
+    static func note(_ old: Self?, _ new: Self?, in objects: inout KubernetesObjects)
 }
 
 extension APIObject {
-    static func note(_ old: Self?, _ new: Self?, in objects: inout KnownObjects) { objects.changes.concernAll = true }
+    static func note(_ old: Self?, _ new: Self?, in objects: inout KubernetesObjects) { objects.changes.concernAll = true }
 
     /// The API path of the collection, in one namespace or in all.
     static func path(in namespace: String? = nil) -> String {
@@ -94,7 +94,7 @@ struct ObjectChanges: Equatable, Sendable {
 }
 
 /// A node's cache of Kubernetes objects, with the changes not yet processed.
-struct KnownObjects: Sendable {
+struct KubernetesObjects: Sendable {
     var ingresses: [String: Ingress] = [:]
     var classes: [String: IngressClass] = [:]
     var services: [String: ServiceObject] = [:]

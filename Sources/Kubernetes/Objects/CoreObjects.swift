@@ -4,7 +4,7 @@ import Base
 /// A Kubernetes Service.
 struct ServiceObject: APIObject {
     static let resource = (group: "api/v1", name: "services")
-    static var table: WritableKeyPath<KnownObjects, [String: Self]> { \.services }
+    static var table: WritableKeyPath<KubernetesObjects, [String: Self]> { \.services }
 
     var metadata: ObjectMetadata
     var spec: Spec
@@ -46,7 +46,7 @@ struct ServiceObject: APIObject {
     }
 
     /// The Service fields that Ingress translation uses.
-    struct Offer: Equatable, Sendable {
+    struct Summary: Equatable, Sendable {
         var externalHost: String?
         var ports: [NamedPort]
 
@@ -55,11 +55,11 @@ struct ServiceObject: APIObject {
         }
     }
 
-    var offer: Offer { Offer(externalHost: externalHost, ports: spec.ports ?? []) }
+    var offer: Summary { Summary(externalHost: externalHost, ports: spec.ports ?? []) }
 
     func port(_ wanted: Ingress.Port) -> NamedPort? { offer.port(wanted) }
 
-    static func note(_ old: Self?, _ new: Self?, in objects: inout KnownObjects) {
+    static func note(_ old: Self?, _ new: Self?, in objects: inout KubernetesObjects) {
         guard let metadata = (new ?? old)?.metadata else { return }
         objects.changedServices.insert(metadata.key)
         if old?.spec != new?.spec { objects.changes.services.insert(metadata.key) }
@@ -98,7 +98,7 @@ extension NamedPort {
 
 struct EndpointSlice: APIObject {
     static let resource = (group: "apis/discovery.k8s.io/v1", name: "endpointslices")
-    static var table: WritableKeyPath<KnownObjects, [String: Self]> { \.slices }
+    static var table: WritableKeyPath<KubernetesObjects, [String: Self]> { \.slices }
 
     var metadata: ObjectMetadata
     var addressType: String
@@ -140,7 +140,7 @@ struct EndpointSlice: APIObject {
         metadata.labels?[ObjectMetadata.serviceLabel].map { "\(metadata.namespace ?? "")/\($0)" }
     }
 
-    static func note(_ old: Self?, _ new: Self?, in objects: inout KnownObjects) {
+    static func note(_ old: Self?, _ new: Self?, in objects: inout KubernetesObjects) {
         if let old, let service = old.service {
             objects.slicesOfServices[service]?.remove(old.metadata.key)
             if objects.slicesOfServices[service]?.isEmpty == true { objects.slicesOfServices[service] = nil }
@@ -167,7 +167,7 @@ extension EndpointSlice {
 
 struct Secret: APIObject {
     static let resource = (group: "api/v1", name: "secrets")
-    static var table: WritableKeyPath<KnownObjects, [String: Self]> { \.secrets }
+    static var table: WritableKeyPath<KubernetesObjects, [String: Self]> { \.secrets }
 
     var metadata: ObjectMetadata
     /// The Base64 values of certificates, keys and password hashes.
@@ -177,7 +177,7 @@ struct Secret: APIObject {
 
     private enum CodingKeys: String, CodingKey { case metadata, data }
 
-    static func note(_ old: Self?, _ new: Self?, in objects: inout KnownObjects) {
+    static func note(_ old: Self?, _ new: Self?, in objects: inout KubernetesObjects) {
         if let key = (new ?? old)?.metadata.key { objects.changes.secrets.insert(key) }
         objects.changes.concernGateways = true
     }
@@ -205,7 +205,7 @@ struct Secret: APIObject {
 
 struct ConfigMap: APIObject {
     static let resource = (group: "api/v1", name: "configmaps")
-    static var table: WritableKeyPath<KnownObjects, [String: Self]> { \.configMaps }
+    static var table: WritableKeyPath<KubernetesObjects, [String: Self]> { \.configMaps }
 
     var metadata: ObjectMetadata
     var data: [String: String]?
@@ -215,13 +215,13 @@ struct ConfigMap: APIObject {
 
 struct Namespace: APIObject {
     static let resource = (group: "api/v1", name: "namespaces")
-    static var table: WritableKeyPath<KnownObjects, [String: Self]> { \.namespaces }
+    static var table: WritableKeyPath<KubernetesObjects, [String: Self]> { \.namespaces }
 
     var metadata: ObjectMetadata
 
     private enum CodingKeys: String, CodingKey { case metadata }
 
-    static func note(_ old: Self?, _ new: Self?, in objects: inout KnownObjects) {
+    static func note(_ old: Self?, _ new: Self?, in objects: inout KubernetesObjects) {
         if let key = (new ?? old)?.metadata.key { objects.changes.namespaces.insert(key) }
         objects.changes.concernGateways = true
     }

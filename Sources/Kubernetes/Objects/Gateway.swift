@@ -3,11 +3,11 @@ enum GatewayClass: GatewayKind {
 
     static let name = "GatewayClass"
     static let resource = (version: "v1", name: "gatewayclasses")
-    static var table: WritableKeyPath<KnownObjects, [String: GatewayObject<Self>]> { \.gatewayClasses }
+    static var table: WritableKeyPath<KubernetesObjects, [String: GatewayObject<Self>]> { \.gatewayClasses }
 
     struct Spec: Codable, Equatable {
         var controllerName: String
-        var parametersRef: UnreadField?
+        var parametersRef: PresenceOnlyField?
 
         private enum CodingKeys: String, CodingKey { case controllerName, parametersRef }
     }
@@ -18,7 +18,7 @@ enum Gateway: GatewayKind {
 
     static let name = "Gateway"
     static let resource = (version: "v1", name: "gateways")
-    static var table: WritableKeyPath<KnownObjects, [String: GatewayObject<Self>]> { \.gateways }
+    static var table: WritableKeyPath<KubernetesObjects, [String: GatewayObject<Self>]> { \.gateways }
 
     struct Spec: Codable, Equatable {
         var gatewayClassName: String
@@ -32,14 +32,14 @@ enum Gateway: GatewayKind {
 
     struct Infrastructure: Codable, Equatable {
         var annotations: [String: String]?
-        var parametersRef: UnreadField?
+        var parametersRef: PresenceOnlyField?
 
         private enum CodingKeys: String, CodingKey { case annotations, parametersRef }
     }
 
     struct Verification: Codable, Equatable {
         /// Client certificate validation.
-        var frontend: UnreadField?
+        var frontend: PresenceOnlyField?
 
         private enum CodingKeys: String, CodingKey { case frontend }
     }
@@ -58,7 +58,7 @@ enum Gateway: GatewayKind {
     struct TLS: Codable, Equatable {
         var certificateRefs: [ObjectReference]?
         /// Client certificate validation before Gateway API 1.4.
-        var frontendValidation: UnreadField?
+        var frontendValidation: PresenceOnlyField?
 
         private enum CodingKeys: String, CodingKey { case certificateRefs, frontendValidation }
     }

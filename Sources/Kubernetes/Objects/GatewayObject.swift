@@ -7,7 +7,7 @@ protocol GatewayKind: Sendable {
     static var name: String { get }
     /// The version and resource name in API paths.
     static var resource: (version: String, name: String) { get }
-    static var table: WritableKeyPath<KnownObjects, [String: GatewayObject<Self>]> { get }
+    static var table: WritableKeyPath<KubernetesObjects, [String: GatewayObject<Self>]> { get }
 }
 
 enum GatewayAPI {
@@ -19,7 +19,7 @@ struct GatewayObject<Kind: GatewayKind>: APIObject {
     static var resource: (group: String, name: String) {
         ("apis/\(GatewayAPI.group)/\(Kind.resource.version)", Kind.resource.name)
     }
-    static var table: WritableKeyPath<KnownObjects, [String: Self]> { Kind.table }
+    static var table: WritableKeyPath<KubernetesObjects, [String: Self]> { Kind.table }
 
     var metadata: ObjectMetadata
     var spec: Kind.Spec
@@ -47,7 +47,7 @@ struct GatewayObject<Kind: GatewayKind>: APIObject {
         status = try fields.decodeIfPresent(Kind.Status.self, forKey: .status)
     }
 
-    static func note(_ old: Self?, _ new: Self?, in objects: inout KnownObjects) {
+    static func note(_ old: Self?, _ new: Self?, in objects: inout KubernetesObjects) {
         if old?.metadata != new?.metadata || old?.spec != new?.spec { objects.changes.concernGateways = true }
     }
 }
@@ -74,7 +74,7 @@ struct ObjectReference: Codable, Hashable, Sendable {
 }
 
 /// The reason and message of a failed status condition.
-struct GatewayFlaw: Error, Equatable, Sendable {
+struct GatewayError: Error, Equatable, Sendable {
     /// The condition reason as Gateway API defines it.
     var reason: String
     var message: String
@@ -83,6 +83,6 @@ struct GatewayFlaw: Error, Equatable, Sendable {
 }
 
 /// A field whose content is ignored; only its presence matters.
-struct UnreadField: Codable, Equatable, Sendable {
+struct PresenceOnlyField: Codable, Equatable, Sendable {
     private enum CodingKeys: CodingKey {}
 }

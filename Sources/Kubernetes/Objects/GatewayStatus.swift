@@ -21,11 +21,11 @@ struct StatusCondition: Codable, Equatable, Sendable {
     }
 
     /// A condition that is true unless there is an error.
-    init(_ type: String, unless flaw: GatewayFlaw?) {
-        self.init(type, holds: flaw == nil, flaw ?? GatewayFlaw(type, ""))
+    init(_ type: String, unless flaw: GatewayError?) {
+        self.init(type, holds: flaw == nil, flaw ?? GatewayError(type, ""))
     }
 
-    init(_ type: String, holds: Bool, _ why: GatewayFlaw) {
+    init(_ type: String, holds: Bool, _ why: GatewayError) {
         (self.type, status, reason, message) = (type, holds ? "True" : "False", why.reason, why.message)
     }
 }

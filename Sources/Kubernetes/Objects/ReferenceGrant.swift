@@ -2,25 +2,25 @@
 struct ReferenceGrant: APIObject {
     /// Uses `v1beta1`: Gateway API before 1.5 has no `v1`, and later releases serve both.
     static let resource = (group: "apis/\(GatewayAPI.group)/v1beta1", name: "referencegrants")
-    static var table: WritableKeyPath<KnownObjects, [String: Self]> { \.grants }
+    static var table: WritableKeyPath<KubernetesObjects, [String: Self]> { \.grants }
 
     var metadata: ObjectMetadata
     var spec: Spec
 
     private enum CodingKeys: String, CodingKey { case metadata, spec }
 
-    static func note(_ old: Self?, _ new: Self?, in objects: inout KnownObjects) {
+    static func note(_ old: Self?, _ new: Self?, in objects: inout KubernetesObjects) {
         objects.changes.concernGateways = true
     }
 
     struct Spec: Codable, Equatable {
-        var from: [User]
+        var from: [Referrer]
         var to: [Target]
 
         private enum CodingKeys: String, CodingKey { case from, to }
     }
 
-    struct User: Codable, Equatable {
+    struct Referrer: Codable, Equatable {
         var group: String
         var kind: String
         var namespace: String
@@ -39,21 +39,21 @@ struct ReferenceGrant: APIObject {
 }
 
 /// Checks references to Secrets and Services against ReferenceGrants.
-struct GrantBook {
+struct ReferenceGrantIndex {
     /// The grants by namespace.
     private let grants: [String?: [ReferenceGrant]]
 
-    init(_ objects: KnownObjects) { grants = Dictionary(grouping: objects.grants.values, by: \.metadata.namespace) }
+    init(_ objects: KubernetesObjects) { grants = Dictionary(grouping: objects.grants.values, by: \.metadata.namespace) }
 
     /// The key of the referenced Secret or Service, which need not exist.
     ///
     /// Throws if the reference is not permitted.
-    func key(of reference: ObjectReference, to kind: String, from user: String, in home: String) throws(GatewayFlaw)
+    func key(of reference: ObjectReference, to kind: String, from user: String, in home: String) throws(GatewayError)
         -> String
     {
         let key = reference.key(from: home)
         guard let namespace = reference.namespace, namespace != home else { return key }
-        let asking = ReferenceGrant.User(group: GatewayAPI.group, kind: user, namespace: home)
+        let asking = ReferenceGrant.Referrer(group: GatewayAPI.group, kind: user, namespace: home)
         let isGranted = grants[namespace]?.contains { grant in
             grant.spec.from.contains(asking)
                 && grant.spec.to.contains {
@@ -61,7 +61,7 @@ struct GrantBook {
                 }
         }
         guard isGranted == true else {
-            throw GatewayFlaw("RefNotPermitted", "no ReferenceGrant lets a \(user) of \(home) use the \(kind) \(key)")
+            throw GatewayError("RefNotPermitted", "no ReferenceGrant lets a \(user) of \(home) use the \(kind) \(key)")
         }
         return key
     }

@@ -4,7 +4,7 @@ enum HTTPRoute: GatewayKind {
 
     static let name = "HTTPRoute"
     static let resource = (version: "v1", name: "httproutes")
-    static var table: WritableKeyPath<KnownObjects, [String: GatewayObject<Self>]> { \.httpRoutes }
+    static var table: WritableKeyPath<KubernetesObjects, [String: GatewayObject<Self>]> { \.httpRoutes }
 }
 
 enum GRPCRoute: GatewayKind {
@@ -13,7 +13,7 @@ enum GRPCRoute: GatewayKind {
 
     static let name = "GRPCRoute"
     static let resource = (version: "v1", name: "grpcroutes")
-    static var table: WritableKeyPath<KnownObjects, [String: GatewayObject<Self>]> { \.grpcRoutes }
+    static var table: WritableKeyPath<KubernetesObjects, [String: GatewayObject<Self>]> { \.grpcRoutes }
 }
 
 /// The spec of an HTTPRoute or GRPCRoute.
@@ -31,8 +31,8 @@ struct RouteSpec: Codable, Equatable, Sendable {
         var filters: [Filter]?
         var backendRefs: [Backend]?
         var timeouts: Timeouts?
-        var retry: UnreadField?
-        var sessionPersistence: UnreadField?
+        var retry: PresenceOnlyField?
+        var sessionPersistence: PresenceOnlyField?
 
         private enum CodingKeys: String, CodingKey {
             case matches, filters, backendRefs, timeouts, retry, sessionPersistence
@@ -81,10 +81,10 @@ struct RouteSpec: Codable, Equatable, Sendable {
 
     enum Method: Codable, Equatable {
         case http(String)
-        case call(Call)
+        case call(GRPCMethod)
 
         init(from decoder: any Decoder) throws {
-            self = try (try? String(from: decoder)).map(Self.http) ?? .call(Call(from: decoder))
+            self = try (try? String(from: decoder)).map(Self.http) ?? .call(GRPCMethod(from: decoder))
         }
 
         func encode(to encoder: any Encoder) throws {
@@ -95,7 +95,7 @@ struct RouteSpec: Codable, Equatable, Sendable {
         }
     }
 
-    struct Call: Codable, Equatable {
+    struct GRPCMethod: Codable, Equatable {
         var type: String?
         var service: String?
         var method: String?
@@ -107,27 +107,27 @@ struct RouteSpec: Codable, Equatable, Sendable {
 
     struct Filter: Codable, Equatable {
         var type: String
-        var requestHeaderModifier: FieldChanges?
-        var responseHeaderModifier: FieldChanges?
+        var requestHeaderModifier: HeaderModifier?
+        var responseHeaderModifier: HeaderModifier?
         var requestRedirect: Destination?
         var urlRewrite: Destination?
         var requestMirror: Mirror?
-        var cors: CrossOrigin?
+        var cors: CORS?
 
         private enum CodingKeys: String, CodingKey {
             case type, requestHeaderModifier, responseHeaderModifier, requestRedirect, urlRewrite, requestMirror, cors
         }
     }
 
-    struct FieldChanges: Codable, Equatable {
-        var set: [Field]?
-        var add: [Field]?
+    struct HeaderModifier: Codable, Equatable {
+        var set: [Header]?
+        var add: [Header]?
         var remove: [String]?
 
         private enum CodingKeys: String, CodingKey { case set, add, remove }
     }
 
-    struct Field: Codable, Equatable {
+    struct Header: Codable, Equatable {
         var name: String
         var value: String
 
@@ -141,13 +141,13 @@ struct RouteSpec: Codable, Equatable, Sendable {
         var scheme: String?
         var hostname: String?
         var port: Int?
-        var path: PathChange?
+        var path: PathModifier?
         var statusCode: Int?
 
         private enum CodingKeys: String, CodingKey { case scheme, hostname, port, path, statusCode }
     }
 
-    struct PathChange: Codable, Equatable {
+    struct PathModifier: Codable, Equatable {
         var replaceFullPath: String?
         var replacePrefixMatch: String?
 
@@ -169,7 +169,7 @@ struct RouteSpec: Codable, Equatable, Sendable {
         private enum CodingKeys: String, CodingKey { case numerator, denominator }
     }
 
-    struct CrossOrigin: Codable, Equatable {
+    struct CORS: Codable, Equatable {
         var allowOrigins: [String]?
         var allowMethods: [String]?
         var allowHeaders: [String]?

@@ -17,7 +17,7 @@ struct ServicePort: Hashable, Sendable {
     var name: String { "\(service):\(port.text)\(isByClusterIP ? " itself" : "")\(fallback.map { " or \($0)" } ?? "")" }
 
     /// The current backends, or the fallback's if there are none.
-    func backends(in objects: KnownObjects, by source: KubernetesSource) -> [ListedBackend] {
+    func backends(in objects: KubernetesObjects, by source: KubernetesSource) -> [BackendListEntry] {
         let own = ownBackends(in: objects, by: source)
         guard own.isEmpty, let fallback, let first = objects.services[fallback]?.spec.ports?.first else { return own }
         return ServicePort(service: fallback, port: .init(number: first.port)).ownBackends(in: objects, by: source)
@@ -26,7 +26,7 @@ struct ServicePort: Hashable, Sendable {
     /// The Service's backends, or none if the Service or port is missing.
     ///
     /// Terminating endpoints that are still serving become backups: they get new requests only if no other is left.
-    private func ownBackends(in objects: KnownObjects, by source: KubernetesSource) -> [ListedBackend] {
+    private func ownBackends(in objects: KubernetesObjects, by source: KubernetesSource) -> [BackendListEntry] {
         guard let object = objects.services[service] else { return [] }
         if let host = object.externalHost {
             guard source.allows(host), let number = object.port(port)?.port ?? port.number else { return [] }
@@ -40,7 +40,7 @@ struct ServicePort: Hashable, Sendable {
         let family = object.spec.ipFamilies?.first ?? "IPv4"
         let all = (objects.slicesOfServices[service] ?? []).compactMap { objects.slices[$0] }
         let slices = all.contains { $0.addressType == family } ? all.filter { $0.addressType == family } : all
-        var found: [String: ListedBackend] = [:]
+        var found: [String: BackendListEntry] = [:]
         for slice in slices where slice.addressType != "FQDN" {
             guard let number = slice.ports?.first(where: { $0.isTCP && $0.name ?? "" == named.name ?? "" })?.port else {
                 continue
@@ -59,7 +59,7 @@ struct ServicePort: Hashable, Sendable {
         return found.values.sorted { $0.name < $1.name }
     }
 
-    private static func backend(_ address: Endpoint) -> ListedBackend {
-        ListedBackend(name: address.text, address: address)
+    private static func backend(_ address: Endpoint) -> BackendListEntry {
+        BackendListEntry(name: address.text, address: address)
     }
 }

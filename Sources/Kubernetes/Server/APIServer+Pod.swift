@@ -1,7 +1,7 @@
 import Base
 
 /// Requests that an Apus pod makes before its node starts.
-extension APIServer {
+extension KubernetesClient {
     private struct KeySecret: Codable {
         var metadata: Version
         var data: [String: String]?

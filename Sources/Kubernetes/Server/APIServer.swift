@@ -29,7 +29,7 @@ package typealias APITransport = @Sendable (APIRequest) async throws(APIFailure)
 /// A client for the Kubernetes API server.
 ///
 /// It rereads the token file for each request.
-package struct APIServer: Sendable {
+package struct KubernetesClient: Sendable {
     private let url: String
     private let tokenFile: String
     private let transport: APITransport
@@ -67,8 +67,8 @@ package struct APIServer: Sendable {
         piece: (@Sendable ([UInt8]) -> Void)? = nil
     ) async throws(APIFailure) -> [UInt8] {
         let token: String
-        do throws(FileFailure) {
-            token = String(decoding: try NamedFile(path: tokenFile, sizeMax: 1 << 16).bytes, as: UTF8.self).trimmed
+        do throws(FileReadError) {
+            token = String(decoding: try FileContents(path: tokenFile, sizeMax: 1 << 16).bytes, as: UTF8.self).trimmed
         } catch {
             throw APIFailure("requires a token: \(tokenFile): \(error.text)")
         }
@@ -87,7 +87,7 @@ package struct APIServer: Sendable {
         let (status, answer) = try await transport(request)
         guard !(200..<300).contains(status) else { return answer }
         let said = (try? JSONDecoder().decode(APIStatus.self, from: Data(answer)))?.message
-        let reason = said.map { ": " + PlainText.of($0, bytesMax: 400) } ?? ""
+        let reason = said.map { ": " + TextSanitizer.of($0, bytesMax: 400) } ?? ""
         throw APIFailure("responded to \(method) \(Self.shown(path)) with status \(status)\(reason)", status: status)
     }
 

@@ -28,7 +28,7 @@ struct IngressReporter {
     /// The reports to send now.
     ///
     /// `served` has the keys of the served Ingresses.
-    mutating func due(served: [String], writes: [any PendingWrite], faults: [PartFault], in objects: KnownObjects)
+    mutating func due(served: [String], writes: [any PendingWrite], faults: [FragmentError], in objects: KubernetesObjects)
         -> [Report]
     {
         let now = ContinuousClock.now
@@ -44,7 +44,7 @@ struct IngressReporter {
     }
 
     /// Sends a report and returns the error, if any.
-    mutating func send(_ report: Report, to server: APIServer) async -> APIFailure? {
+    mutating func send(_ report: Report, to server: KubernetesClient) async -> APIFailure? {
         waits[report.id] = .now + report.repetition
         do throws(APIFailure) {
             try await server.write(report.method, report.path, report.body)
@@ -62,7 +62,7 @@ struct IngressReporter {
 
     // MARK: Status
 
-    private func addresses(in objects: KnownObjects) -> [LoadBalancerStatus.Address] {
+    private func addresses(in objects: KubernetesObjects) -> [LoadBalancerStatus.Address] {
         let texts = source.publishedService.flatMap { objects.services[$0]?.addresses } ?? source.publishedAddresses
         return Set(texts).sorted().map { IPAddress($0) == nil ? .init(hostname: $0) : .init(ip: $0) }
     }
@@ -98,7 +98,7 @@ struct IngressReporter {
     }
 
     /// The object that an origin names, with its group and kind.
-    private static func object(_ origin: String, in objects: KnownObjects) -> (
+    private static func object(_ origin: String, in objects: KubernetesObjects) -> (
         ObjectMetadata?, version: String, kind: String
     ) {
         let (key, version) = (String(origin.drop { $0 != " " }.dropFirst()), "\(GatewayAPI.group)/v1")
@@ -112,12 +112,12 @@ struct IngressReporter {
         }
     }
 
-    private func event(of fault: PartFault, in objects: KnownObjects) -> Report? {
+    private func event(of fault: FragmentError, in objects: KubernetesObjects) -> Report? {
         let (object, version, kind) = Self.object(fault.origin, in: objects)
         guard let object, let namespace = object.namespace else { return nil }
         let message = fault.textForAuthor
         // All members use the same name, so the API server stores the event once.
-        let name = "apus.\(String(Mixing.hash("\(object.uid ?? object.key) \(message)"), radix: 16))"
+        let name = "apus.\(String(HashMixer.hash("\(object.uid ?? object.key) \(message)"), radix: 16))"
         guard waits[name] == nil else { return nil }
         let now = Self.time
         let event = Event(
@@ -136,7 +136,7 @@ struct IngressReporter {
     }
 }
 
-extension PartFault {
+extension FragmentError {
     /// The message without the listener and route index, which mean nothing to the object's author.
     package var textForAuthor: String {
         let place = path.hasPrefix("listeners.") ? path.drop { $0 != "]" }.dropFirst(2) : path[...]

@@ -2,7 +2,7 @@ import Synchronization
 
 /// A thread-safe cache of Kubernetes objects, with the sync state of each kind.
 final class ObjectStore: Sendable {
-    private struct Kind {
+    private struct SyncState {
         /// Whether the kind was ever listed, from the API server or a member.
         var isKnown = false
         /// Whether the objects were copied from another member.
@@ -13,11 +13,11 @@ final class ObjectStore: Sendable {
         var refusal: APIFailure?
     }
 
-    private let state = Mutex<(objects: KnownObjects, kinds: [String: Kind])>((KnownObjects(), [:]))
+    private let state = Mutex<(objects: KubernetesObjects, kinds: [String: SyncState])>((KubernetesObjects(), [:]))
 
-    var objects: KnownObjects { state.withLock { $0.objects } }
+    var objects: KubernetesObjects { state.withLock { $0.objects } }
 
-    func change<Result: Sendable>(_ body: (inout KnownObjects) -> Result) -> Result {
+    func change<Result: Sendable>(_ body: (inout KubernetesObjects) -> Result) -> Result {
         state.withLock { body(&$0.objects) }
     }
 
@@ -26,7 +26,7 @@ final class ObjectStore: Sendable {
     /// A member's copy is accepted only while the API server is unavailable.
     func replace<Object: APIObject>(_ all: [Object], isFromServer: Bool) {
         state.withLock { state in
-            var kind = state.kinds[Object.resource.name] ?? Kind()
+            var kind = state.kinds[Object.resource.name] ?? SyncState()
             guard isFromServer || !kind.isKnown || kind.isCopied || kind.trouble != nil else { return }
             (kind.isKnown, kind.isCopied) = (true, !isFromServer)
             if isFromServer { (kind.trouble, kind.refusal) = (nil, nil) }
@@ -36,14 +36,14 @@ final class ObjectStore: Sendable {
     }
 
     func note(trouble: String?, of kind: String) {
-        state.withLock { $0.kinds[kind, default: Kind()].trouble = trouble }
+        state.withLock { $0.kinds[kind, default: SyncState()].trouble = trouble }
     }
 
     /// Marks an optional kind as unavailable.
     ///
     /// Cached objects are kept, because a starting server may reject it briefly.
     func note(refusal: APIFailure, of kind: String) {
-        state.withLock { $0.kinds[kind] = Kind(isKnown: true, refusal: refusal) }
+        state.withLock { $0.kinds[kind] = SyncState(isKnown: true, refusal: refusal) }
     }
 
     /// The errors of unavailable optional kinds, by kind.

@@ -4,16 +4,16 @@ import FoundationEssentials
 import Synchronization
 
 /// Keeps the objects of one kind up to date.
-protocol KindWatch: Sendable {
+protocol ResourceWatch: Sendable {
     /// The resource name in API paths.
     var name: String { get }
     /// Whether the node can run if the kind is not installed or is forbidden.
     var isOptional: Bool { get }
 
     /// Lists all objects and returns the resourceVersion, or nil if an optional kind is unavailable.
-    func list(from server: APIServer) async throws(APIFailure) -> String?
+    func list(from server: KubernetesClient) async throws(APIFailure) -> String?
     /// Lists and watches until cancelled, retrying after any error.
-    func follow(_ server: APIServer) async
+    func follow(_ server: KubernetesClient) async
     /// A page of objects for another member, starting after `key`.
     func page(after key: String) -> [UInt8]?
     /// Copies all objects from a member, page by page.
@@ -22,7 +22,7 @@ protocol KindWatch: Sendable {
     func copy(_ ask: (_ after: String) async -> [UInt8]?) async -> Bool
 }
 
-struct ObjectWatch<Object: APIObject>: KindWatch {
+struct ObjectWatch<Object: APIObject>: ResourceWatch {
     /// The maximum number of objects per list response.
     private static var listed: Int { 500 }
     /// The target size in bytes of a page for a member.
@@ -42,20 +42,20 @@ struct ObjectWatch<Object: APIObject>: KindWatch {
     var name: String { Object.resource.name }
 
     private func path(_ parameters: String) -> String {
-        let selected = selectors.map { "&\($0.key)=\(PercentText.encode($0.value))" }.joined()
+        let selected = selectors.map { "&\($0.key)=\(PercentEncoding.encode($0.value))" }.joined()
         return "\(Object.path(in: namespace))?\(parameters)\(selected)"
     }
 
     // MARK: Lists
 
     private struct List: Decodable {
-        var metadata: Position
+        var metadata: ListMeta
         var items: [Item]?
 
         private enum CodingKeys: String, CodingKey { case metadata, items }
     }
 
-    private struct Position: Decodable {
+    private struct ListMeta: Decodable {
         var resourceVersion: String?
         var `continue`: String?
 
@@ -69,7 +69,7 @@ struct ObjectWatch<Object: APIObject>: KindWatch {
         init(from decoder: any Decoder) { object = try? Object(from: decoder) }
     }
 
-    func list(from server: APIServer) async throws(APIFailure) -> String? {
+    func list(from server: KubernetesClient) async throws(APIFailure) -> String? {
         do throws(APIFailure) {
             return try await readAll(from: server)
         } catch {
@@ -81,10 +81,10 @@ struct ObjectWatch<Object: APIObject>: KindWatch {
 
     private func isRefusal(_ failure: APIFailure) -> Bool { isOptional && [403, 404].contains(failure.status) }
 
-    private func readAll(from server: APIServer) async throws(APIFailure) -> String {
-        var (objects, position) = ([Object](), Position())
+    private func readAll(from server: KubernetesClient) async throws(APIFailure) -> String {
+        var (objects, position) = ([Object](), ListMeta())
         repeat {
-            let rest = position.continue.map { "&continue=\(PercentText.encode($0))" } ?? ""
+            let rest = position.continue.map { "&continue=\(PercentEncoding.encode($0))" } ?? ""
             let list: List = try await server.get(path("limit=\(Self.listed)\(rest)"))
             objects += list.items?.compactMap(\.object) ?? []
             position = list.metadata
@@ -95,7 +95,7 @@ struct ObjectWatch<Object: APIObject>: KindWatch {
 
     // MARK: Changes
 
-    func follow(_ server: APIServer) async {
+    func follow(_ server: KubernetesClient) async {
         var version: String?
         var pause = Duration.milliseconds(250)
         while !Task.isCancelled {
@@ -119,14 +119,14 @@ struct ObjectWatch<Object: APIObject>: KindWatch {
     }
 
     /// Applies events until the server ends the watch, and updates `version` to the last one.
-    private func watch(_ server: APIServer, from version: inout String?) async throws(APIFailure) {
+    private func watch(_ server: KubernetesClient, from version: inout String?) async throws(APIFailure) {
         // Probe the server first, because an idle watch does not show that it has recovered.
         if store.hasTrouble(name) {
             _ = try await server.send("GET", path("limit=1"))
             store.note(trouble: nil, of: name)
         }
         let seconds = Int.random(in: 60...90)
-        let events = Events(store: store, version: version ?? "")
+        let events = EventParser(store: store, version: version ?? "")
         let query = "watch=1&allowWatchBookmarks=true&timeoutSeconds=\(seconds)&resourceVersion=\(version ?? "")"
         defer { version = events.version }
         // A connection that is silent beyond that time is dead.
@@ -142,7 +142,7 @@ struct ObjectWatch<Object: APIObject>: KindWatch {
 
         private enum CodingKeys: CodingKey { case type, object }
         private struct Versioned: Decodable {
-            var metadata: Position
+            var metadata: ListMeta
 
             private enum CodingKeys: String, CodingKey { case metadata }
         }
@@ -157,7 +157,7 @@ struct ObjectWatch<Object: APIObject>: KindWatch {
     }
 
     /// Parses newline-delimited watch events from arbitrary chunks.
-    private final class Events: Sendable {
+    private final class EventParser: Sendable {
         /// The maximum line size in bytes.
         ///
         /// No API server stores larger objects.
@@ -195,7 +195,7 @@ struct ObjectWatch<Object: APIObject>: KindWatch {
             guard let event else { return APIFailure("sent an invalid watch event", status: 410) }
             if let status = event.status {
                 return APIFailure(
-                    "ended a watch: \(PlainText.of(status.message ?? "", bytesMax: 400))",
+                    "ended a watch: \(TextSanitizer.of(status.message ?? "", bytesMax: 400))",
                     status: status.code
                 )
             }
@@ -237,11 +237,11 @@ struct ObjectWatch<Object: APIObject>: KindWatch {
 
 extension KubernetesSource {
     /// Creates a watch for each required kind.
-    func watches(into store: ObjectStore) -> [any KindWatch] {
+    func watches(into store: ObjectStore) -> [any ResourceWatch] {
         // These kinds of Secrets are many or large, and no Ingress can use them.
         let useless = ["helm.sh/release.v1", "kubernetes.io/service-account-token", "kubernetes.io/dockerconfigjson"]
         let secrets = ["fieldSelector": useless.map { "type!=\($0)" }.joined(separator: ",")]
-        var watches: [any KindWatch] = [
+        var watches: [any ResourceWatch] = [
             ObjectWatch<IngressClass>(store: store), ObjectWatch<ServiceObject>(store: store),
             ObjectWatch<EndpointSlice>(store: store), ObjectWatch<Secret>(store: store, selectors: secrets),
         ]

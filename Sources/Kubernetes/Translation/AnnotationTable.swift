@@ -1,6 +1,6 @@
 /// The support level of each ingress-nginx annotation, by name without the prefix.
 enum AnnotationTable {
-    enum Fate: Equatable {
+    enum Support: Equatable {
         /// The annotation is supported.
         case applied
         /// The annotation tunes something that Apus lacks, with no visible effect.
@@ -19,15 +19,15 @@ enum AnnotationTable {
         case closes(String)
     }
 
-    static let fates: [String: Fate] = {
-        var fates: [String: Fate] = [:]
+    static let fates: [String: Support] = {
+        var fates: [String: Support] = [:]
         for (names, fate) in rows {
             for name in names.split(whereSeparator: \.isWhitespace) { fates["\(name)"] = fate }
         }
         return fates
     }()
 
-    private static let rows: [(names: String, fate: Fate)] = [
+    private static let rows: [(names: String, fate: Support)] = [
         (
             """
             rewrite-target use-regex app-root ssl-redirect force-ssl-redirect permanent-redirect permanent-redirect-code

@@ -2,9 +2,9 @@ import ApusConfiguration
 import Base
 
 /// Indexes Ingresses by host and path, to find how they interact and which ones a change affects.
-struct HostBook: Sendable {
+struct IngressHostIndex: Sendable {
     /// A host with an Ingress path, or with a URL's path and query.
-    private struct Place: Hashable {
+    private struct HostPath: Hashable {
         let host: String
         let path: String
     }
@@ -16,8 +16,8 @@ struct HostBook: Sendable {
     private let defaults: IngressDefaults
     private var hosts: [String: IngressHost] = [:]
     /// The primary and canary Ingresses for each path, oldest first.
-    private var mains: [Place: [ServedIngress]] = [:]
-    private var canaries: [Place: [ServedIngress]] = [:]
+    private var mains: [HostPath: [ServedIngress]] = [:]
+    private var canaries: [HostPath: [ServedIngress]] = [:]
     /// The keys of the Ingresses that use an auth URL, by its host and then its target.
     private var askers: [String: [String: Set<String>]] = [:]
     /// The hosts that changed since the last ``recompute()``.
@@ -68,7 +68,7 @@ struct HostBook: Sendable {
             let asking = (askers[place.host] ?? [:]).filter { target, _ in
                 guard target.hasPrefix(place.path) else { return false }
                 // Ignore this path if a longer one in the same namespace matches the URL.
-                let longest = longestPath(for: Place(host: place.host, path: target), in: served.namespace)
+                let longest = longestPath(for: HostPath(host: place.host, path: target), in: served.namespace)
                 return longest?.path.text.count ?? 0 <= place.path.count
             }
             return ((served.isCanary ? mains[place] : canaries[place]) ?? []).map(\.key) + asking.flatMap(\.value)
@@ -115,22 +115,22 @@ struct HostBook: Sendable {
         }
     }
 
-    private static func uses(of served: ServedIngress) -> [(host: String, use: IngressHost.Use)] {
+    private static func uses(of served: ServedIngress) -> [(host: String, use: IngressHost.Claim)] {
         guard !served.isCanary else { return [] }
-        return served.hosts.map { ($0, IngressHost.Use($0, by: served, isAlias: false)) }
-            + Set(served.furtherHosts).map { ($0, IngressHost.Use($0, by: served, isAlias: true)) }
+        return served.hosts.map { ($0, IngressHost.Claim($0, by: served, isAlias: false)) }
+            + Set(served.furtherHosts).map { ($0, IngressHost.Claim($0, by: served, isAlias: true)) }
     }
 
     /// The Ingress's paths, plus the root of each host if it has a default backend.
-    private static func places(of served: ServedIngress) -> Set<Place> {
-        let roots = served.hasDefaultBackend && !served.isCanary ? served.hosts.map { Place(host: $0, path: "/") } : []
-        return Set(served.paths.map { Place(host: $0.host, path: $0.text) } + roots)
+    private static func places(of served: ServedIngress) -> Set<HostPath> {
+        let roots = served.hasDefaultBackend && !served.isCanary ? served.hosts.map { HostPath(host: $0, path: "/") } : []
+        return Set(served.paths.map { HostPath(host: $0.host, path: $0.text) } + roots)
     }
 
     /// The host and target of the Ingress's auth URL, if any.
-    private func askedURL(of served: ServedIngress) -> Place? {
+    private func askedURL(of served: ServedIngress) -> HostPath? {
         served.authService(defaults: defaults).map {
-            Place(host: $0.isOwnHost ? served.hosts[0] : $0.host, path: $0.target)
+            HostPath(host: $0.isOwnHost ? served.hosts[0] : $0.host, path: $0.target)
         }
     }
 
@@ -145,8 +145,8 @@ struct HostBook: Sendable {
     /// The translation context of an Ingress, except for Services and Secrets.
     ///
     /// `hasWildcardRoutes`: Whether any catch-all or wildcard routes exist.
-    func surroundings(of served: ServedIngress, hasWiderRoutes: Bool) -> IngressSurroundings {
-        var surroundings = IngressSurroundings(served: served, defaults: defaults)
+    func surroundings(of served: ServedIngress, hasWiderRoutes: Bool) -> IngressContext {
+        var surroundings = IngressContext(served: served, defaults: defaults)
         guard !served.isCanary else {
             surroundings.hasMain = Self.places(of: served).contains { path(at: $0, in: served.namespace) != nil }
             return surroundings
@@ -170,7 +170,7 @@ struct HostBook: Sendable {
     }
 
     /// The oldest Ingress in the namespace that has the path and may use its host.
-    private func path(at place: Place, in namespace: String) -> (served: ServedIngress, path: ServedIngress.Path)? {
+    private func path(at place: HostPath, in namespace: String) -> (served: ServedIngress, path: ServedIngress.Path)? {
         guard let all = mains[place], otherOwner(of: place.host, than: namespace) == nil else { return nil }
         for served in all where served.namespace == namespace {
             guard let path = served.paths.first(where: { $0.host == place.host && $0.text == place.path }) else {
@@ -182,11 +182,11 @@ struct HostBook: Sendable {
     }
 
     /// The longest path in the namespace that is a prefix of the URL.
-    private func longestPath(for url: Place, in namespace: String) -> (served: ServedIngress, path: ServedIngress.Path)?
+    private func longestPath(for url: HostPath, in namespace: String) -> (served: ServedIngress, path: ServedIngress.Path)?
     {
         guard url.path.utf8.count <= Self.targetMax else { return nil }
         for end in url.path.indices.reversed() {
-            if let found = path(at: Place(host: url.host, path: String(url.path[...end])), in: namespace) {
+            if let found = path(at: HostPath(host: url.host, path: String(url.path[...end])), in: namespace) {
                 return found
             }
         }
@@ -194,7 +194,7 @@ struct HostBook: Sendable {
     }
 
     /// The Service behind a URL, if `served` may use it and its Ingress forwards requests unchanged.
-    private func service(at url: Place, for served: ServedIngress) -> ServicePort? {
+    private func service(at url: HostPath, for served: ServedIngress) -> ServicePort? {
         guard let owner = hosts[url.host]?.summary.owner else { return nil }
         // Other namespaces with a path on that host must not be able to hijack authentication.
         let namespace = served.authURL == nil || source.allows(url.host) ? owner : served.namespace

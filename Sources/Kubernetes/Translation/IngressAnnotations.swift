@@ -12,7 +12,7 @@ final class IngressAnnotations {
     private let all: [String: String]
     /// Defaults from the ConfigMap.
     private let defaults: [String: String]
-    private(set) var faults: [PartFault] = []
+    private(set) var faults: [FragmentError] = []
     /// Whether all routes are disabled because an access rule cannot be applied.
     private(set) var isClosed = false
 
@@ -80,10 +80,10 @@ final class IngressAnnotations {
     func refuse(_ subject: String, _ message: String) { note(subject, message, isWarning: false) }
 
     private func note(_ subject: String, _ message: String, isWarning: Bool) {
-        let fault = PartFault(
+        let fault = FragmentError(
             origin: origin,
-            path: PlainText.of(subject, bytesMax: 128),
-            message: PlainText.of(message, bytesMax: 768),
+            path: TextSanitizer.of(subject, bytesMax: 128),
+            message: TextSanitizer.of(message, bytesMax: 768),
             isWarning: isWarning
         )
         if faults.count < 64, !faults.contains(fault) { faults.append(fault) }

@@ -59,7 +59,7 @@ struct IngressDefaults: Equatable, Sendable {
     }
 
     /// The listener settings from a ConfigMap, with its errors and warnings.
-    static func part(of map: ConfigMap, listeners: [String]) -> (part: ConfigurationPart, faults: [PartFault]) {
+    static func part(of map: ConfigMap, listeners: [String]) -> (part: ConfigurationFragment, faults: [FragmentError]) {
         let (data, origin) = (map.data ?? [:], "configmap \(map.metadata.key)")
         let reader = IngressAnnotations([:], of: origin, defaults: data)
         for key in data.keys.sorted()
@@ -79,7 +79,7 @@ struct IngressDefaults: Equatable, Sendable {
         }
         var settings = Settings()
         if !front.isEmpty { for name in listeners { settings[["listeners", name]] = .mapping(front) } }
-        var part = ConfigurationPart(origin: origin, created: 0, settings: settings)
+        var part = ConfigurationFragment(origin: origin, created: 0, settings: settings)
         (part.source, part.isOperators) = (.kubernetes, true)
         return (part, reader.faults)
     }

@@ -3,7 +3,7 @@ import Base
 /// The non-canary Ingresses that share a host, and their combined settings.
 struct IngressHost: Sendable {
     /// An Ingress's claim on the host.
-    struct Use: Comparable {
+    struct Claim: Comparable {
         let served: ServedIngress
         /// Whether the claim comes from an annotation instead of a rule.
         let isAlias: Bool
@@ -24,7 +24,7 @@ struct IngressHost: Sendable {
     /// The host-wide settings.
     struct Summary: Equatable {
         /// The first permitted claim, if any.
-        var first: Use?
+        var first: Claim?
         /// The namespace that controls host-wide settings: that of the first claim, or of an exclusive wildcard.
         var owner: String?
         /// The owner's oldest Ingresses with `tls`, with an unsupported host-wide restriction, and with a
@@ -37,8 +37,8 @@ struct IngressHost: Sendable {
         var hasRoot = false
 
         /// Only the details that affect one Ingress, so that a change retranslates few Ingresses.
-        func facts(for served: ServedIngress, hasTLS: Bool) -> HostFacts {
-            HostFacts(
+        func facts(for served: ServedIngress, hasTLS: Bool) -> IngressHostInfo {
+            IngressHostInfo(
                 isFirst: first?.served.key == served.key,
                 ownerOfTLS: hasTLS && owner != served.namespace ? owner : nil,
                 isSecured: secured != nil,
@@ -54,20 +54,20 @@ struct IngressHost: Sendable {
     }
 
     /// The claims in order of precedence.
-    private(set) var uses: [Use] = []
+    private(set) var uses: [Claim] = []
     /// As of the last ``summarize(isExclusive:wildcard:)``.
     private(set) var summary = Summary()
 
-    mutating func insert(_ use: Use) { uses.insert(use, at: uses.partitionPoint { use < $0 }) }
+    mutating func insert(_ use: Claim) { uses.insert(use, at: uses.partitionPoint { use < $0 }) }
 
     /// Removes a claim, which must be present.
-    mutating func remove(_ use: Use) { uses.remove(at: uses.partitionPoint { use <= $0 }) }
+    mutating func remove(_ use: Claim) { uses.remove(at: uses.partitionPoint { use <= $0 }) }
 
     /// Updates the summary.
     ///
     /// `isExclusive`: Whether only one namespace may use the host. `wildcard`: The first claim on the covering
     /// wildcard.
-    mutating func summarize(isExclusive: Bool, wildcard: Use?) {
+    mutating func summarize(isExclusive: Bool, wildcard: Claim?) {
         var summary = Summary()
         if isExclusive, let wildcard, let first = uses.first, wildcard < first {
             summary.owner = wildcard.served.namespace
@@ -92,7 +92,7 @@ struct IngressHost: Sendable {
 }
 
 /// The state of a shared host, as it affects one Ingress.
-struct HostFacts: Equatable, Sendable {
+struct IngressHostInfo: Equatable, Sendable {
     /// Whether this Ingress is the oldest on the host.
     var isFirst: Bool
     /// The namespace that claimed the host first, if that overrides this Ingress's `tls`.

@@ -1,13 +1,13 @@
 /// Finds the Ingresses whose translation depends on a Service or a Secret.
 struct IngressIndex: Sendable {
     /// A Service or Secret, identified by key.
-    enum Subject: Hashable, Sendable {
+    enum Dependency: Hashable, Sendable {
         case service(String)
         case secret(String)
     }
 
     /// The keys of the Ingresses that use each dependency.
-    private var dependents: [Subject: Set<String>] = [:]
+    private var dependents: [Dependency: Set<String>] = [:]
     /// How many Ingresses have routes for a wildcard or for all hosts.
     private var widerCount = 0
 
@@ -28,11 +28,11 @@ struct IngressIndex: Sendable {
     }
 
     /// Keys of the Ingresses that depend on any of these.
-    func keys(of subjects: some Sequence<Subject>) -> Set<String> {
+    func keys(of subjects: some Sequence<Dependency>) -> Set<String> {
         Set(subjects).reduce(into: []) { keys, subject in keys.formUnion(dependents[subject] ?? []) }
     }
 
-    private func subjects(of served: ServedIngress) -> [Subject] {
+    private func subjects(of served: ServedIngress) -> [Dependency] {
         served.services.map { .service(served.key(of: $0)) } + served.secrets.map { .secret(served.key(of: $0)) }
     }
 }

@@ -7,10 +7,10 @@ package struct IngressReview {
         /// `NAMESPACE/NAME`.
         package var name: String
         /// Empty if the Ingress is fully supported.
-        package var faults: [PartFault]
+        package var faults: [FragmentError]
     }
 
-    private var objects = KnownObjects()
+    private var objects = KubernetesObjects()
     /// Skipped Ingresses, with the reason for each.
     private var others: [String: String] = [:]
 
@@ -21,7 +21,7 @@ package struct IngressReview {
     /// - Returns: One error line per unparsable document.
     package mutating func read(_ bytes: [UInt8], file: String) -> [String] {
         var (errors, lines, start) = ([String](), [Substring](), 0)
-        for (number, line) in (Document.text(of: bytes) + "\n---").split(
+        for (number, line) in (YAMLDocument.text(of: bytes) + "\n---").split(
             separator: "\n",
             omittingEmptySubsequences: false
         )
@@ -31,7 +31,7 @@ package struct IngressReview {
                 continue
             }
             do throws(ConfigurationErrors) {
-                if let document = try Document.read(Array(lines.joined(separator: "\n").utf8), file: file) {
+                if let document = try YAMLDocument.read(Array(lines.joined(separator: "\n").utf8), file: file) {
                     add(document)
                 }
             } catch {
@@ -42,7 +42,7 @@ package struct IngressReview {
         return errors
     }
 
-    private mutating func add(_ document: Document) {
+    private mutating func add(_ document: YAMLDocument) {
         if case .list(let items)? = document["items"]?.value { for item in items { add(item) } }
         guard document["kind"]?.text == "Ingress" else { return }
         let metadata = document["metadata"]
@@ -75,9 +75,9 @@ package struct IngressReview {
         guard let file = try? Configuration.load(yaml: text, file: "", checkRegex: checkRegex),
             let source = file.kubernetes
         else { preconditionFailure("the minimal Kubernetes configuration is invalid") }
-        var (translator, merger) = (IngressTranslator(source, knowsAll: false, checkRegex: checkRegex), PartMerger())
-        var outcome = Translation()
-        let (changes, listeners) = (ObjectChanges(concernAll: true), IngressSite.Listener.all(of: file))
+        var (translator, merger) = (IngressTranslator(source, knowsAll: false, checkRegex: checkRegex), FragmentMerger())
+        var outcome = KubernetesTranslation()
+        let (changes, listeners) = (ObjectChanges(concernAll: true), IngressRouteBuilder.Listener.all(of: file))
         translator.translate(objects, after: changes, for: listeners, into: &outcome)
         outcome.finish()
         let faults = outcome.state.faults + merger.join(outcome.state.parts, to: file, checkRegex: checkRegex).faults
@@ -86,14 +86,14 @@ package struct IngressReview {
         let rest = others.map { key, reason in
             Finding(
                 name: key,
-                faults: [PartFault(origin: "ingress \(key)", path: "", message: reason, isWarning: true)]
+                faults: [FragmentError(origin: "ingress \(key)", path: "", message: reason, isWarning: true)]
             )
         }
         return (served + rest).sorted { $0.name < $1.name }
     }
 }
 
-extension IngressSite.Listener {
+extension IngressRouteBuilder.Listener {
     static func all(of file: Configuration) -> [Self] {
         file.listeners(of: .kubernetes).map {
             Self(name: $0.name, isSecure: $0.tls != nil, ordersCertificates: $0.tls?.followsRoutes == true)
@@ -103,7 +103,7 @@ extension IngressSite.Listener {
 
 /// Encodes a manifest as the API server would send it.
 private struct Manifest: Encodable {
-    let document: Document
+    let document: YAMLDocument
     var isNumber = false
 
     func encode(to encoder: any Encoder) throws {

@@ -23,7 +23,7 @@ struct IngressAccess {
     /// `isACMEChallenge`: ACME challenge paths are exempt from global authentication.
     func routes(_ targets: [Settings], at match: Settings, isChallenge: Bool) -> [Settings] {
         func refusal(of clients: Setting) -> Settings {
-            IngressSite.route(match, ["match": ["client": clients], "respond": ["status": 403]])
+            IngressRouteBuilder.route(match, ["match": ["client": clients], "respond": ["status": 403]])
         }
         func guarded(by keys: Settings) -> [Settings] {
             targets.map { target in
@@ -45,7 +45,7 @@ struct IngressAccess {
     }
 }
 
-extension IngressSite {
+extension IngressRouteBuilder {
     /// Reads all access rules.
     ///
     /// One that cannot be applied disables the Ingress.

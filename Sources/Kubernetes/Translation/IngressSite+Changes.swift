@@ -2,7 +2,7 @@ import ApusConfiguration
 import Import
 
 /// Translates the annotations that modify requests and responses.
-extension IngressSite {
+extension IngressRouteBuilder {
     /// The headers that ingress-nginx sends in addition to those that Apus sets automatically.
     private static let requestFields: Setting = [
         "set": ["x-real-ip": "${client_ip}", "x-request-id": "${request_id}", "x-forwarded-scheme": "${scheme}"]

@@ -2,7 +2,7 @@ import ApusConfiguration
 import Import
 
 /// Builds the pools for the Services of an Ingress and its canary.
-extension IngressSite {
+extension IngressRouteBuilder {
     /// The route targets for a path.
     ///
     /// All but the last have additional conditions.
@@ -100,7 +100,7 @@ extension IngressSite {
         let allowsOtherNamespace = isOperators || isAllowed && url.isInClusterDomain
         if let service = url.service, allowsOtherNamespace || service.namespace == served.namespace {
             ports[name] = ServicePort(service: "\(service.namespace)/\(service.name)", port: .init(number: url.port))
-        } else if isAllowed, Names.isDomain(url.host) {
+        } else if isAllowed, NameSyntax.isDomain(url.host) {
             pool["backends"] = ["\(url.host):\(url.port)"]
         } else {
             return nil
@@ -125,7 +125,7 @@ extension IngressSite {
         if backendProtocol.hasPrefix("GRPC") { pool["protocol"] = "h2" }
         if speaksTLS {
             pool["tls.verify"] = verifiesBackends ? "true" : "false"
-            pool["tls.server_name"] = annotations["proxy-ssl-name"].flatMap { Names.isDomain($0) ? .text($0) : nil }
+            pool["tls.server_name"] = annotations["proxy-ssl-name"].flatMap { NameSyntax.isDomain($0) ? .text($0) : nil }
             if annotations["proxy-ssl-protocols"] == "TLSv1.3" { pool["tls.minimum_version"] = "1.3" }
         }
         return pool
@@ -136,9 +136,9 @@ extension IngressSite {
     private var verifiesBackends: Bool { annotations["proxy-ssl-verify"] == "on" }
 
     /// The client certificate and CAs from `proxy-ssl-secret`, if any.
-    var backendTrust: SuppliedTrust? {
+    var backendTrust: SuppliedBackendTLS? {
         guard let secret = annotations["proxy-ssl-secret"].flatMap({ surroundings.secrets?[$0] }) else { return nil }
-        var trust = SuppliedTrust(name: "secret \(secret.metadata.key)")
+        var trust = SuppliedBackendTLS(name: "secret \(secret.metadata.key)")
         trust.certificate = secret.certificate
         if verifiesBackends {
             trust.authorities = secret["ca.crt"] ?? []

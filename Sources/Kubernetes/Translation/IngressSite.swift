@@ -3,7 +3,7 @@ import Base
 import Import
 
 /// Translates one Ingress into routes, pools and certificates, by the rules of ingress-nginx.
-final class IngressSite {
+final class IngressRouteBuilder {
     /// A listener that gets the routes.
     struct Listener: Equatable, Sendable {
         var name: String
@@ -15,7 +15,7 @@ final class IngressSite {
     /// The ACME HTTP-01 challenge path, which ingress-nginx does not redirect to HTTPS.
     static let challengePath = "/.well-known/acme-challenge"
 
-    let surroundings: IngressSurroundings
+    let surroundings: IngressContext
     let source: KubernetesSource
     let annotations: IngressAnnotations
     var pools = Settings()
@@ -27,7 +27,7 @@ final class IngressSite {
 
     var served: ServedIngress { surroundings.served }
 
-    init(_ surroundings: IngressSurroundings, source: KubernetesSource) {
+    init(_ surroundings: IngressContext, source: KubernetesSource) {
         (self.surroundings, self.source) = (surroundings, source)
         annotations = IngressAnnotations(
             surroundings.served.ingress.metadata.annotations ?? [:],
@@ -36,7 +36,7 @@ final class IngressSite {
         )
     }
 
-    func translate(for listeners: [Listener]) -> Contribution {
+    func translate(for listeners: [Listener]) -> TranslatedConfig {
         annotations.review()
         var settings = Settings()
         if served.isCanary {
@@ -52,7 +52,7 @@ final class IngressSite {
         }
         if annotations.isClosed { (pools, ports) = (Settings(), [:]) }
         if !pools.isEmpty { settings["pools"] = .mapping(pools) }
-        var part = ConfigurationPart(origin: served.origin, created: served.created, settings: settings)
+        var part = ConfigurationFragment(origin: served.origin, created: served.created, settings: settings)
         // Namespaces contain no dots, so the scope is unique.
         part.ownScope = Self.shortened("\(served.ingress.metadata.name).\(served.namespace)", to: 128)
         (part.source, part.sharesLimits) = (.kubernetes, true)
@@ -61,14 +61,14 @@ final class IngressSite {
             for pool in securedPools { part.backendTrust[pool] = trust }
         }
         addCertificates(to: &part, canOrder: listeners.contains(where: \.ordersCertificates))
-        return Contribution(parts: [part], faults: annotations.faults, ports: Array(ports.values))
+        return TranslatedConfig(parts: [part], faults: annotations.faults, ports: Array(ports.values))
     }
 
     /// Truncates a name to `length` bytes, appending a hash to keep it unique.
     static func shortened(_ name: String, to length: Int) -> String {
         guard name.utf8.count > length else { return name }
         // Kubernetes names contain no underscore.
-        return "\(name.prefix(length - 17))_\(String(Mixing.hash(name), radix: 16))"
+        return "\(name.prefix(length - 17))_\(String(HashMixer.hash(name), radix: 16))"
     }
 
     // MARK: Routes
@@ -86,7 +86,7 @@ final class IngressSite {
         let rules = RouteRules(access: access(), forwarding: forwarding(), answers: answerFields())
         var routes: [Variants] = []
         for (host, facts) in surroundings.hosts.sorted(by: { $0.key < $1.key }) {
-            guard host.isEmpty || Names.isDomain(String(host.trimmingPrefix("*."))) else {
+            guard host.isEmpty || NameSyntax.isDomain(String(host.trimmingPrefix("*."))) else {
                 annotations.warn("server-alias", "\(host) is ignored; expected a hostname or *.DOMAIN")
                 continue
             }
@@ -107,7 +107,7 @@ final class IngressSite {
         var answers: (plain: Setting?, secure: Setting?)
     }
 
-    private func routes(of host: String, _ facts: HostFacts, by rules: RouteRules) -> [Variants] {
+    private func routes(of host: String, _ facts: IngressHostInfo, by rules: RouteRules) -> [Variants] {
         let whole = Self.match(host)
         func both(_ route: Settings) -> Variants { (route, route) }
         if host == served.twin, !served.hosts.contains(host) {
@@ -158,7 +158,7 @@ final class IngressSite {
         return rules.access.routes(targets, at: match, isChallenge: path.text.hasPrefix(Self.challengePath))
     }
 
-    static let closed: Setting = ["respond": ["status": 503, "body": .text(ConfigurationPart.closedText)]]
+    static let closed: Setting = ["respond": ["status": 503, "body": .text(ConfigurationFragment.closedText)]]
 
     /// Builds a route from a match and settings, which may add further conditions.
     static func route(_ match: Settings, _ keys: Setting) -> Settings {
@@ -189,7 +189,7 @@ final class IngressSite {
     /// The match for a path.
     ///
     /// If any Ingress on the host enables regexes, all paths become case-insensitive regexes.
-    private func match(_ path: ServedIngress.Path, in host: Settings, _ facts: HostFacts) -> Settings {
+    private func match(_ path: ServedIngress.Path, in host: Settings, _ facts: IngressHostInfo) -> Settings {
         var match = host
         let asExpression = facts.hasExpressions
         // Escape paths not written as regexes, so that another namespace cannot make them invalid.
@@ -207,7 +207,7 @@ final class IngressSite {
 
     // MARK: Certificates
 
-    private func addCertificates(to part: inout ConfigurationPart, canOrder: Bool) {
+    private func addCertificates(to part: inout ConfigurationFragment, canOrder: Bool) {
         part.orderedHosts = []
         let isManaged = served.ingress.metadata.annotations?.keys.contains {
             $0.hasPrefix("cert-manager.io/") || $0 == "kubernetes.io/tls-acme"

@@ -6,7 +6,7 @@ import ApusConfiguration
 struct IngressTranslator: Sendable {
     private struct Translated: Sendable {
         let served: ServedIngress
-        var added: Translation.Receipt
+        var added: KubernetesTranslation.Receipt
     }
 
     private let source: KubernetesSource
@@ -17,29 +17,29 @@ struct IngressTranslator: Sendable {
     /// The translated Ingresses by key.
     private var known: [String: Translated] = [:]
     private var index = IngressIndex()
-    private var listeners: [IngressSite.Listener] = []
-    private var book: HostBook
-    private var ofOperator = Translation.Receipt()
+    private var listeners: [IngressRouteBuilder.Listener] = []
+    private var book: IngressHostIndex
+    private var ofOperator = KubernetesTranslation.Receipt()
 
     init(_ source: KubernetesSource, knowsAll: Bool = true, checkRegex: @escaping @Sendable (String) -> String?) {
         (self.source, self.knowsAll, self.checkRegex) = (source, knowsAll, checkRegex)
-        book = HostBook(source: source, defaults: IngressDefaults())
+        book = IngressHostIndex(source: source, defaults: IngressDefaults())
     }
 
     /// Updates the translation.
     ///
     /// `changes`: The changes since the last call. `listeners`: The listeners that get the routes.
     mutating func translate(
-        _ objects: KnownObjects,
+        _ objects: KubernetesObjects,
         after changes: ObjectChanges,
-        for listeners: [IngressSite.Listener],
-        into translation: inout Translation
+        for listeners: [IngressRouteBuilder.Listener],
+        into translation: inout KubernetesTranslation
     ) {
         let hadWiderRoutes = index.hasWiderRoutes
         self.listeners = listeners
         if changes.concernAll {
             let defaults = IngressDefaults(source.configMap.flatMap { objects.configMaps[$0]?.data } ?? [:])
-            book = HostBook(source: source, defaults: defaults)
+            book = IngressHostIndex(source: source, defaults: defaults)
             for translated in known.values { book.add(translated.served) }
         }
         if changes.concernAll || source.defaultCertificate.map(changes.secrets.contains) == true {
@@ -62,9 +62,9 @@ struct IngressTranslator: Sendable {
     }
 
     /// Keys of the Ingresses that have changed, or whose Services, Secrets or namespaces have.
-    private func keys(concernedBy changes: ObjectChanges, in objects: KnownObjects) -> Set<String> {
+    private func keys(concernedBy changes: ObjectChanges, in objects: KubernetesObjects) -> Set<String> {
         guard !changes.concernAll else { return Set(objects.ingresses.keys).union(known.keys) }
-        let subjects = changes.services.map(IngressIndex.Subject.service) + changes.secrets.map { .secret($0) }
+        let subjects = changes.services.map(IngressIndex.Dependency.service) + changes.secrets.map { .secret($0) }
         let keys = changes.ingresses.union(index.keys(of: subjects))
         guard source.namespaceSelector != nil, !changes.namespaces.isEmpty else { return keys }
         return keys.union(objects.ingresses.filter { changes.namespaces.contains($0.value.metadata.home) }.keys)
@@ -73,7 +73,7 @@ struct IngressTranslator: Sendable {
     /// Updates the indexes for an Ingress.
     ///
     /// Returns its old and new versions, if served.
-    private mutating func update(_ key: String, from objects: KnownObjects, in translation: inout Translation)
+    private mutating func update(_ key: String, from objects: KubernetesObjects, in translation: inout KubernetesTranslation)
         -> [ServedIngress]
     {
         let former = known[key]
@@ -84,13 +84,13 @@ struct IngressTranslator: Sendable {
             book.remove(former.served)
         }
         let served = ingress.map(ServedIngress.init)
-        known[key] = served.map { Translated(served: $0, added: former?.added ?? Translation.Receipt()) }
+        known[key] = served.map { Translated(served: $0, added: former?.added ?? KubernetesTranslation.Receipt()) }
         translation.served[key] = served?.key
         if let served {
             index.add(served)
             book.add(served)
         } else if var added = former?.added {
-            translation.replace(&added, by: Contribution(), named: key, rank: .operators)
+            translation.replace(&added, by: TranslatedConfig(), named: key, rank: .operators)
         }
         return [former?.served, served].compactMap(\.self)
     }
@@ -98,37 +98,37 @@ struct IngressTranslator: Sendable {
     /// Translates one Ingress.
     ///
     /// Canaries that would invalidate its routes are skipped and reported.
-    private func site(of surroundings: IngressSurroundings) -> Contribution {
-        let site = IngressSite(surroundings, source: source).translate(for: listeners)
+    private func site(of surroundings: IngressContext) -> TranslatedConfig {
+        let site = IngressRouteBuilder(surroundings, source: source).translate(for: listeners)
         let names = listeners.map(\.name)
         guard !surroundings.canaries.isEmpty,
             let error = site.parts[0].errors(onListeners: names, checkRegex: checkRegex).first
         else { return site }
         var alone = surroundings
         alone.canaries = []
-        var plain = IngressSite(alone, source: source).translate(for: listeners)
+        var plain = IngressRouteBuilder(alone, source: source).translate(for: listeners)
         guard plain.parts[0].errors(onListeners: names, checkRegex: checkRegex).isEmpty else { return site }
         plain.faults += surroundings.canaries.map { canary in
-            PartFault(origin: canary.origin, path: "canary", message: "gets no requests: \(error.textForAuthor)")
+            FragmentError(origin: canary.origin, path: "canary", message: "gets no requests: \(error.textForAuthor)")
         }
         return plain
     }
 
     /// Translates the ConfigMap and default certificate named in the node's configuration.
-    private func operatorsParts(_ objects: KnownObjects) -> Contribution {
-        var outcome = Contribution()
+    private func operatorsParts(_ objects: KubernetesObjects) -> TranslatedConfig {
+        var outcome = TranslatedConfig()
         if let map = source.configMap.flatMap({ objects.configMaps[$0] }) {
             let (part, faults) = IngressDefaults.part(of: map, listeners: listeners.map(\.name))
-            outcome = Contribution(parts: [part], faults: faults)
+            outcome = TranslatedConfig(parts: [part], faults: faults)
         }
         guard let key = source.defaultCertificate else { return outcome }
         let origin = "secret \(key)"
         guard let secret = objects.secrets[key], let chain = secret["tls.crt"], let own = secret["tls.key"] else {
             let message = "is missing, or has no tls.crt and tls.key; a self-signed certificate is served"
-            outcome.faults.append(PartFault(origin: origin, path: "", message: message, isWarning: true))
+            outcome.faults.append(FragmentError(origin: origin, path: "", message: message, isWarning: true))
             return outcome
         }
-        var part = ConfigurationPart(origin: origin, created: 0, settings: Settings())
+        var part = ConfigurationFragment(origin: origin, created: 0, settings: Settings())
         part.source = .kubernetes
         part.certificates = [SuppliedCertificate(name: "default \(origin)", chain: chain, key: own, hosts: [])]
         outcome.parts.append(part)
@@ -137,12 +137,12 @@ struct IngressTranslator: Sendable {
 }
 
 extension KubernetesSource {
-    func serves(namespace: String, in objects: KnownObjects) -> Bool {
+    func serves(namespace: String, in objects: KubernetesObjects) -> Bool {
         namespaceSelector == nil || objects.namespaces[namespace] != nil
     }
 
     /// Whether Apus serves the Ingress's class and namespace.
-    fileprivate func serves(_ ingress: Ingress, in objects: KnownObjects) -> Bool {
+    fileprivate func serves(_ ingress: Ingress, in objects: KubernetesObjects) -> Bool {
         guard serves(namespace: ingress.metadata.namespace ?? "", in: objects) else { return false }
         if let name = ingress.spec.ingressClassName {
             guard let ingressClass = objects.classes[name] else { return name == className }
@@ -153,10 +153,10 @@ extension KubernetesSource {
     }
 }
 
-extension IngressSurroundings {
+extension IngressContext {
     /// Finds the Services and Secrets that the Ingress refers to, in its own namespace alone.
-    fileprivate mutating func lookUp(in objects: KnownObjects) {
-        var (services, secrets) = ([String: ServiceObject.Offer](), [String: Secret]())
+    fileprivate mutating func lookUp(in objects: KubernetesObjects) {
+        var (services, secrets) = ([String: ServiceObject.Summary](), [String: Secret]())
         for name in ([served] + canaries).flatMap(\.services) {
             services[name] = objects.services[served.key(of: name)]?.offer
         }

@@ -4,12 +4,12 @@ import ApusConfiguration
 struct ObjectTranslator: Sendable {
     private var ingresses: IngressTranslator
     private var gateways: GatewayTranslator?
-    private var ofGateways = Translation.Receipt()
-    private var translation = Translation()
+    private var ofGateways = KubernetesTranslation.Receipt()
+    private var translation = KubernetesTranslation()
     /// Nil before the first translation.
-    private var listeners: [IngressSite.Listener]?
+    private var listeners: [IngressRouteBuilder.Listener]?
 
-    init(_ source: KubernetesSource, checks: IngressController.Checks) {
+    init(_ source: KubernetesSource, checks: IngressController.Validators) {
         ingresses = IngressTranslator(source, checkRegex: checks.regex)
         gateways = GatewayTranslator(source, checks: checks)
     }
@@ -18,11 +18,11 @@ struct ObjectTranslator: Sendable {
     ///
     /// `changes`: The changes since the last call. `listeners`: The configured listeners that serve Ingresses.
     mutating func translate(
-        _ objects: KnownObjects,
+        _ objects: KubernetesObjects,
         after changes: ObjectChanges,
-        for listeners: [IngressSite.Listener]
+        for listeners: [IngressRouteBuilder.Listener]
     )
-        -> Translation
+        -> KubernetesTranslation
     {
         var changes = changes
         if listeners != self.listeners { (changes.concernAll, self.listeners) = (true, listeners) }

@@ -84,7 +84,7 @@ final class ServedIngress: Equatable, Sendable {
         var seen: Set<String> = []
         hosts = (rules.isEmpty ? [""] : rules.map { $0.host ?? "" }).filter { seen.insert($0).inserted }
         aliases = annotations.list("server-alias").flatMap { $0.split(separator: " ") }.map { $0.lowercased() }
-        let hasTwin = annotations.truth("from-to-www-redirect") == true && Names.isDomain(hosts[0])
+        let hasTwin = annotations.truth("from-to-www-redirect") == true && NameSyntax.isDomain(hosts[0])
         twin = !hasTwin ? nil : hosts[0].hasPrefix("www.") ? String(hosts[0].dropFirst(4)) : "www." + hosts[0]
         isCanary = annotations.truth("canary") == true
         let target = annotations["rewrite-target"]
@@ -119,17 +119,17 @@ final class ServedIngress: Equatable, Sendable {
     /// An entry without hosts matches all.
     func tls(for host: String) -> Ingress.TLS? {
         guard let entries = ingress.spec.tls, !host.isEmpty else { return nil }
-        let wildcard = HostBook.wildcard(above: host)
+        let wildcard = IngressHostIndex.wildcard(above: host)
         return entries.first { $0.hosts?.contains(host) == true }
             ?? entries.first { $0.hosts?.contains(wildcard) == true } ?? entries.first { $0.hosts?.isEmpty != false }
     }
 }
 
 /// All inputs to the translation of one Ingress.
-struct IngressSurroundings {
+struct IngressContext {
     var served: ServedIngress
     /// The state of each host and alias that the Ingress may use.
-    var hosts: [String: HostFacts] = [:]
+    var hosts: [String: IngressHostInfo] = [:]
     /// The owning namespace of each host that the Ingress may not use.
     var refusedHosts: [String: String] = [:]
     /// The canaries in the same namespace that share a path, oldest first.
@@ -139,7 +139,7 @@ struct IngressSurroundings {
     /// The referenced Services and Secrets by name.
     ///
     /// Nil if unknown, as when reviewing a manifest.
-    var services: [String: ServiceObject.Offer]?
+    var services: [String: ServiceObject.Summary]?
     var secrets: [String: Secret]?
     /// The Service behind the auth URL, if Apus serves that URL through another Ingress.
     var authService: ServicePort?

@@ -1,9 +1,9 @@
 import ApusConfiguration
 
 /// The translated output of one Ingress, of all Gateway API objects, or of the operator's objects.
-struct Contribution: Sendable {
-    var parts: [ConfigurationPart] = []
-    var faults: [PartFault] = []
+struct TranslatedConfig: Sendable {
+    var parts: [ConfigurationFragment] = []
+    var faults: [FragmentError] = []
     /// The Service ports whose endpoints the pools need.
     var ports: [ServicePort] = []
 }
@@ -11,7 +11,7 @@ struct Contribution: Sendable {
 /// The combined output of all objects.
 ///
 /// Copies are cheap and share unchanged data.
-struct Translation: Sendable {
+struct KubernetesTranslation: Sendable {
     /// A Service port and its reference count.
     struct PortUse: Equatable, Sendable {
         let port: ServicePort
@@ -30,13 +30,13 @@ struct Translation: Sendable {
     /// The sort order of a contribution's errors.
     enum Rank: Comparable, Sendable {
         case operators
-        case ingress(PartAge)
+        case ingress(FragmentAge)
         case gateways
     }
 
-    private struct RankedFaults: Equatable, Sendable {
+    private struct RankedDiagnostics: Equatable, Sendable {
         let rank: Rank
-        let faults: [PartFault]
+        let faults: [FragmentError]
     }
 
     /// The ports in use, by backend list name.
@@ -45,20 +45,20 @@ struct Translation: Sendable {
     var served = ShardedTable<String>()
     /// Pending writes of Gateway API statuses and Gateway Services.
     var writes: [any PendingWrite] = []
-    private var parts = PartTable()
+    private var parts = FragmentTable()
     /// The errors by contribution name.
-    private var faults = ShardedTable<RankedFaults>()
+    private var faults = ShardedTable<RankedDiagnostics>()
     /// The cached, sorted errors.
     ///
     /// Nil after a change.
-    private var listedFaults: [PartFault]?
+    private var listedFaults: [FragmentError]?
 
     /// Replaces the contribution with this name.
     ///
     /// An empty one removes it.
     ///
     /// `old`: The previous receipt, which is updated in place.
-    mutating func replace(_ old: inout Receipt, by new: Contribution, named name: String, rank: Rank) {
+    mutating func replace(_ old: inout Receipt, by new: TranslatedConfig, named name: String, rank: Rank) {
         let kept = Set(new.parts.map(\.origin))
         for origin in old.origins where !kept.contains(origin) { parts[origin] = nil }
         for part in new.parts { parts[part.origin] = part }
@@ -70,7 +70,7 @@ struct Translation: Sendable {
             use.count += difference
             ports[port.name] = use.count > 0 ? use : nil
         }
-        let ranked = new.faults.isEmpty ? nil : RankedFaults(rank: rank, faults: new.faults)
+        let ranked = new.faults.isEmpty ? nil : RankedDiagnostics(rank: rank, faults: new.faults)
         if ranked != faults[name] { (faults[name], listedFaults) = (ranked, nil) }
         (old.origins, old.ports) = (new.parts.map(\.origin), new.ports)
     }

@@ -3,7 +3,7 @@
 /// An immediate reset is allowed (RFC 9113 section 8.1), but some clients, including curl 7.88, report an error if it
 /// arrives in the same read as a response such as 413. So a PING follows the response, and the reset follows the PING's
 /// ACK.
-struct EarlyAnswers {
+struct EarlyResponseResets {
     /// Each waiting stream with the sequence number of the PING sent after its response.
     private var waiting: [(stream: HTTP2Stream, ping: Int)] = []
 

@@ -4,7 +4,7 @@ import CNGHTTP2
 ///
 /// Some gRPC clients send a PING per response to measure the round trip, and received data causes window updates. So
 /// each request and body chunk earns credit for a few more frames.
-struct FrameAllowance {
+struct FrameFloodLimiter {
     /// The overhead frames allowed per second without any requests, far more than any client needs.
     static let perSecond = 1_000
     /// The additional frames allowed per request or body chunk.

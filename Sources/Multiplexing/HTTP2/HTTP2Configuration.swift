@@ -35,7 +35,7 @@ package struct HTTP2Configuration: Sendable {
     }
 
     /// Creates client settings for backend connections, which are more generous than the server's.
-    package init(asking limits: HeadLimits) { self.init(asking: limits, window: BodyWindow.fullSize) }
+    package init(asking limits: HeadLimits) { self.init(asking: limits, window: StreamReceiveWindow.fullSize) }
 
     /// Creates client settings with a specific initial stream window.
     init(asking limits: HeadLimits, window: Int) {

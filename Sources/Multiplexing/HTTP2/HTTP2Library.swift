@@ -3,7 +3,7 @@ import CNGHTTP2
 /// The libnghttp2 callbacks and options shared by all sessions.
 ///
 /// The library copies both when a session is created.
-enum HTTP2Library {
+enum NGHTTP2Callbacks {
     /// Immutable after creation and never freed.
     nonisolated(unsafe) static let options: OpaquePointer? = {
         var options: OpaquePointer?

@@ -22,7 +22,7 @@ extension HTTP2Session {
     /// The error for an illegal client HEADERS frame that the library would ignore, if any.
     ///
     /// Frames on streams that closed before the most recent one are ignored, as RFC 9113 section 5.1 allows.
-    private func faultOfSection(on id: Int32) -> HTTP2Code? {
+    private func faultOfSection(on id: Int32) -> HTTP2ErrorCode? {
         if self.isLeftOut(id) { return .protocolError }
         return id == self.lastEnded && self.stream(id) == nil ? .streamClosed : nil
     }
@@ -51,7 +51,7 @@ extension HTTP2Session {
         self.noteBeginning(id)
         guard self.admitsRequest() else {
             // RFC 9113 section 8.7.
-            nghttp2_submit_rst_stream(self.handle, 0, id, HTTP2Code.refusedStream.rawValue)
+            nghttp2_submit_rst_stream(self.handle, 0, id, HTTP2ErrorCode.refusedStream.rawValue)
             return
         }
         self.lastStream = id
@@ -132,7 +132,7 @@ extension HTTP2Session {
     func streamEnds(_ id: Int32, _ code: UInt32) {
         guard let stream = self.stream(id) else { return }
         nghttp2_session_set_stream_user_data(self.handle, id, nil)
-        self.streamClosed(stream, HTTP2Code(code))
+        self.streamClosed(stream, HTTP2ErrorCode(code))
     }
 
     func writeBody(of stream: HTTP2Stream, frameHead: UnsafePointer<UInt8>, count: Int) {

@@ -3,25 +3,25 @@ import HTTPWire
 
 /// Submits stream output to libnghttp2.
 extension HTTP2Session {
-    func submit(_ table: FieldTable, on stream: HTTP2Stream, endsStream: Bool) {
+    func submit(_ table: OutboundHeaderList, on stream: HTTP2Stream, endsStream: Bool) {
         table.protect(stream.secretNames)
         let flags = endsStream ? NGHTTP2_FLAG_END_STREAM.rawValue : NGHTTP2_FLAG_NONE.rawValue
         nghttp2_submit_headers(self.handle, UInt8(flags), stream.id, nil, table.fields, table.count, nil)
     }
 
     /// Submits response headers that are followed by a body.
-    func submitWithBody(_ table: FieldTable, on stream: HTTP2Stream) {
+    func submitWithBody(_ table: OutboundHeaderList, on stream: HTTP2Stream) {
         table.protect(stream.secretNames)
-        var body = HTTP2Library.body(of: stream)
+        var body = NGHTTP2Callbacks.body(of: stream)
         nghttp2_submit_response(self.handle, stream.id, table.fields, table.count, &body)
     }
 
     /// Submits request headers, starting at index `first` of the table.
-    func submitRequest(_ table: FieldTable, from first: Int, on stream: HTTP2Stream, hasBody: Bool) {
+    func submitRequest(_ table: OutboundHeaderList, from first: Int, on stream: HTTP2Stream, hasBody: Bool) {
         table.protect(stream.secretNames)
         let owner = Unmanaged.passUnretained(stream).toOpaque()
         let (fields, count) = (table.fields + first, table.count - first)
-        var body = HTTP2Library.body(of: stream)
+        var body = NGHTTP2Callbacks.body(of: stream)
         let id =
             hasBody
             ? nghttp2_submit_request(self.handle, nil, fields, count, &body, owner)
@@ -46,13 +46,13 @@ extension HTTP2Session {
             }
             head.withUnsafeBytes { text in
                 let table = self.workspace.table
-                guard let head = WrittenHead(request: text, to: table, scheme: self.scheme) else { return }
+                guard let head = OutboundHead(request: text, to: table, scheme: self.scheme) else { return }
                 self.submitRequest(table, from: head.firstField, on: stream, hasBody: true)
             }
         }
     }
 
-    func submitReset(_ stream: HTTP2Stream, _ code: HTTP2Code) {
+    func submitReset(_ stream: HTTP2Stream, _ code: HTTP2ErrorCode) {
         if stream.id > 0 {
             nghttp2_submit_rst_stream(self.handle, 0, stream.id, code.rawValue)
         } else {

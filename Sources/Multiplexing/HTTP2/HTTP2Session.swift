@@ -6,19 +6,19 @@ import HTTPWire
 /// libnghttp2 handles framing, HPACK (RFC 7541) and stream states. The owner feeds ``receive(_:now:)``, calls
 /// ``dispatchEvents()`` to notify stream delegates, and sends what ``produce(into:)`` writes. Confined to one event
 /// loop.
-package final class HTTP2Session: StreamSession {
+package final class HTTP2Session: MultiplexedSession {
     /// The scheme for requests without X-Forwarded-Proto.
     let scheme: StaticString
     private(set) var handle: OpaquePointer?
 
     /// The section that is being received, and its stream.
-    var section: (text: FieldSection, stream: HTTP2Stream)? {
+    var section: (text: HeaderSection, stream: HTTP2Stream)? {
         didSet { self.fieldReader = self.section.map { Unmanaged.passUnretained($0.text) } }
     }
     /// An unretained reference to the current section, which avoids a retain per header.
-    private(set) var fieldReader: Unmanaged<FieldSection>?
+    private(set) var fieldReader: Unmanaged<HeaderSection>?
 
-    var allowance = FrameAllowance()
+    var allowance = FrameFloodLimiter()
 
     // Peer settings and state.
     /// The peer's SETTINGS_MAX_CONCURRENT_STREAMS; nil until announced.
@@ -36,7 +36,7 @@ package final class HTTP2Session: StreamSession {
     /// The ID of the last client stream that was accepted.
     package internal(set) var lastStream: Int32 = 0
     /// The code passed to ``end(_:)``; nil if the connection is open or the library closed it.
-    package private(set) var endCode: HTTP2Code?
+    package private(set) var endCode: HTTP2ErrorCode?
     /// The client's highest stream ID, and the range of IDs that it skipped most recently.
     private var begun: (last: Int32, leftOut: Range<Int32>) = (-1, 0..<0)
     /// The stream that the peer ended or reset most recently, or -1.
@@ -55,7 +55,7 @@ package final class HTTP2Session: StreamSession {
     private var rest = UnsafeRawBufferPointer(start: nil, count: 0)
     /// Frames that are sent without the library's knowledge.
     private var ownFrames: [UInt8] = []
-    private var earlyAnswers = EarlyAnswers()
+    private var earlyAnswers = EarlyResponseResets()
     private var pings = 0
 
     /// Creates a session with its initial frames ready for ``produce(into:)``.
@@ -64,7 +64,7 @@ package final class HTTP2Session: StreamSession {
     package init(
         _ configuration: HTTP2Configuration,
         isSecure: Bool,
-        workspace: SectionWorkspace
+        workspace: HeaderBufferPool
     ) {
         self.scheme = isSecure ? "https" : "http"
         super.init(
@@ -74,7 +74,7 @@ package final class HTTP2Session: StreamSession {
             workspace: workspace
         )
         let owner = Unmanaged.passUnretained(self).toOpaque()
-        let (callbacks, options) = (HTTP2Library.callbacks, HTTP2Library.options)
+        let (callbacks, options) = (NGHTTP2Callbacks.callbacks, NGHTTP2Callbacks.options)
         if self.isServer {
             nghttp2_session_server_new2(&self.handle, callbacks, owner, options)
         } else {
@@ -150,7 +150,7 @@ package final class HTTP2Session: StreamSession {
     /// Closes the connection with GOAWAY.
     ///
     /// Further input is ignored, and pending output is sent only for NO_ERROR.
-    package func end(_ code: HTTP2Code) {
+    package func end(_ code: HTTP2ErrorCode) {
         guard !self.isBroken else { return }
         self.isBroken = true
         self.isMute = code != .noError
@@ -166,7 +166,7 @@ package final class HTTP2Session: StreamSession {
     /// Sends GOAWAY with the last accepted stream ID, or 2^31 - 1 to allow streams in flight (RFC 9113 section 6.8).
     ///
     /// The frame bypasses the library, which would otherwise ignore in-flight streams that must be served or refused.
-    package func sayGoodbye(lastStream: Int32, _ code: HTTP2Code = .noError) {
+    package func sayGoodbye(lastStream: Int32, _ code: HTTP2ErrorCode = .noError) {
         self.ownFrames += [0, 0, 8, 7, 0, 0, 0, 0, 0]
         for number in [UInt32(lastStream), code.rawValue] {
             withUnsafeBytes(of: number.bigEndian) { self.ownFrames += $0 }
@@ -235,7 +235,7 @@ package final class HTTP2Session: StreamSession {
         self.resetsDue = []
         let earlier = self.pings
         for case let stream as HTTP2Stream in streams where stream.closeCode == nil {
-            guard EarlyAnswers.includes(stream) else {
+            guard EarlyResponseResets.includes(stream) else {
                 self.finishReset(of: stream)
                 continue
             }
@@ -247,7 +247,7 @@ package final class HTTP2Session: StreamSession {
 
     private func finishReset(of stream: HTTP2Stream) {
         stream.isOver = true
-        let usual: HTTP2Code = stream.input == .refused ? .protocolError : stream.isBroken ? .cancel : .noError
+        let usual: HTTP2ErrorCode = stream.input == .refused ? .protocolError : stream.isBroken ? .cancel : .noError
         self.submitReset(stream, stream.resetCode ?? usual)
     }
 }

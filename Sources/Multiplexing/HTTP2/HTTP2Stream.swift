@@ -13,9 +13,9 @@ package final class HTTP2Stream: MessageStream {
         super.init(of: session)
     }
 
-    override func writeRequest(_ bytes: UnsafeRawBufferPointer) -> Written {
+    override func writeRequest(_ bytes: UnsafeRawBufferPointer) -> WriteResult {
         let table = self.session.workspace.table
-        guard let head = WrittenHead(request: bytes, to: table, scheme: self.session.scheme) else { return .broken }
+        guard let head = OutboundHead(request: bytes, to: table, scheme: self.session.scheme) else { return .broken }
         let isTunnel = head.change != nil
         self.isToHead = head.isHead
         self.change = head.change
@@ -32,9 +32,9 @@ package final class HTTP2Stream: MessageStream {
         return .used(head.length)
     }
 
-    override func submitInterim(_ table: FieldTable) { self.session.submit(table, on: self, endsStream: false) }
+    override func submitInterim(_ table: OutboundHeaderList) { self.session.submit(table, on: self, endsStream: false) }
 
-    override func submitResponse(_ table: FieldTable, hasBody: Bool) {
+    override func submitResponse(_ table: OutboundHeaderList, hasBody: Bool) {
         if hasBody { return self.session.submitWithBody(table, on: self) }
         // The stream of a malformed request ends with a reset (RFC 9113 section 8.1.1).
         self.session.submit(table, on: self, endsStream: self.input != .refused)
@@ -86,10 +86,10 @@ package final class HTTP2Stream: MessageStream {
     override func consume(_ count: Int) { nghttp2_session_consume_stream(self.session.handle, self.id, count) }
 
     override func widenWindow() {
-        nghttp2_session_set_local_window_size(self.session.handle, 0, self.id, Int32(BodyWindow.fullSize))
+        nghttp2_session_set_local_window_size(self.session.handle, 0, self.id, Int32(StreamReceiveWindow.fullSize))
     }
 
-    override func resetNow(_ code: HTTP2Code) { self.session.submitReset(self, code) }
+    override func resetNow(_ code: HTTP2ErrorCode) { self.session.submitReset(self, code) }
 
     override var hasWindow: Bool {
         // A stream whose request is not yet submitted is not blocked by flow control.

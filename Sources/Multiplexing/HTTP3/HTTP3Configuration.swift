@@ -46,7 +46,7 @@ package struct HTTP3Configuration: Sendable {
 }
 
 /// HTTP/3 error codes (RFC 9114 section 8.1).
-enum HTTP3Code: UInt64 {
+enum HTTP3ErrorCode: UInt64 {
     case noError = 0x100
     case internalError = 0x102
     case excessiveLoad = 0x107
@@ -55,7 +55,7 @@ enum HTTP3Code: UInt64 {
     case messageError = 0x10E
 
     /// Maps an HTTP/2 error code to its equivalent.
-    init(_ code: HTTP2Code) {
+    init(_ code: HTTP2ErrorCode) {
         switch code {
         case .noError: self = .noError
         case .protocolError: self = .messageError

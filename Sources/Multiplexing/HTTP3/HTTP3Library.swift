@@ -1,7 +1,7 @@
 import CQUIC
 
 /// The QUIC and HTTP/3 library callbacks shared by all sessions.
-enum HTTP3Library {
+enum HTTP3Callbacks {
     /// Immutable after creation and never freed.
     nonisolated(unsafe) static let events: UnsafePointer<quic_events> = {
         var events = quic_events()
@@ -15,35 +15,35 @@ enum HTTP3Library {
     private static func addConnectionEvents(to events: inout quic_events) {
         events.id_wanted = { owner, id, token in
             guard let id, let token else { return false }
-            return HTTP3Library.session(owner) { $0.issueID(to: id, token: token) }
+            return HTTP3Callbacks.session(owner) { $0.issueID(to: id, token: token) }
         }
-        events.id_retired = { owner, id in HTTP3Library.session(owner) { $0.retire(id.buffer) } }
-        events.identity_wanted = { owner in HTTP3Library.session(owner) { $0.chooseIdentity() } }
-        events.handshake_ended = { owner in HTTP3Library.session(owner) { $0.handshakeEnded() } }
+        events.id_retired = { owner, id in HTTP3Callbacks.session(owner) { $0.retire(id.buffer) } }
+        events.identity_wanted = { owner in HTTP3Callbacks.session(owner) { $0.chooseIdentity() } }
+        events.handshake_ended = { owner in HTTP3Callbacks.session(owner) { $0.handshakeEnded() } }
         events.request_began = { owner, number in
-            HTTP3Library.session(owner) { $0.beginRequest(number) }.map { Unmanaged.passUnretained($0).toOpaque() }
+            HTTP3Callbacks.session(owner) { $0.beginRequest(number) }.map { Unmanaged.passUnretained($0).toOpaque() }
         }
-        events.unused_stream_reset = { owner in HTTP3Library.session(owner) { $0.unusedStreamWasReset() } }
+        events.unused_stream_reset = { owner in HTTP3Callbacks.session(owner) { $0.unusedStreamWasReset() } }
     }
 
     private static func addStreamEvents(to events: inout quic_events) {
-        events.trailers_began = { owner in HTTP3Library.stream(owner) { $0.beginTrailers() } }
+        events.trailers_began = { owner in HTTP3Callbacks.stream(owner) { $0.beginTrailers() } }
         events.field_came = { owner, name, value, isSecret in
-            HTTP3Library.stream(owner) { $0.fieldArrived(name.buffer, value.buffer, isSecret: isSecret) }
+            HTTP3Callbacks.stream(owner) { $0.fieldArrived(name.buffer, value.buffer, isSecret: isSecret) }
         }
         events.section_ended = { owner, endsStream in
-            HTTP3Library.stream(owner) { $0.fieldsEnded(endsStream: endsStream) }
+            HTTP3Callbacks.stream(owner) { $0.fieldsEnded(endsStream: endsStream) }
         }
-        events.data_came = { owner, data in HTTP3Library.stream(owner) { $0.bodyArrived(data.buffer) } }
-        events.request_ended = { owner in HTTP3Library.stream(owner) { $0.requestEnded() } }
+        events.data_came = { owner, data in HTTP3Callbacks.stream(owner) { $0.bodyArrived(data.buffer) } }
+        events.request_ended = { owner in HTTP3Callbacks.stream(owner) { $0.requestEnded() } }
         events.request_broke = { owner, isMalformed in
-            HTTP3Library.stream(owner) { $0.requestBroke(isMalformed: isMalformed) }
+            HTTP3Callbacks.stream(owner) { $0.requestBroke(isMalformed: isMalformed) }
         }
         events.body_wanted = { owner, piece in
             guard let piece else { return .goes_on }
-            return HTTP3Library.stream(owner) { $0.bodyWanted(&piece.pointee) }
+            return HTTP3Callbacks.stream(owner) { $0.bodyWanted(&piece.pointee) }
         }
-        events.body_acknowledged = { owner, count in HTTP3Library.stream(owner) { $0.acknowledge(Int(count)) } }
+        events.body_acknowledged = { owner, count in HTTP3Callbacks.stream(owner) { $0.acknowledge(Int(count)) } }
         events.stream_closed = { owner in
             // Retain the stream here, because the session releases its reference.
             Unmanaged<HTTP3Stream>.fromOpaque(owner.unsafelyUnwrapped).takeUnretainedValue().wasClosed()

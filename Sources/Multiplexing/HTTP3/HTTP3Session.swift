@@ -6,7 +6,7 @@ import HTTPWire
 /// The owner feeds ``receive(_:from:ecn:now:)``, calls ``handleTimeout(now:)`` at ``nextDeadline``, calls
 /// ``readComplete()`` to notify stream delegates, and sends what ``produce(into:now:)`` writes. Addresses are raw
 /// socket addresses, and times are monotonic nanoseconds.
-package final class HTTP3Session: StreamSession {
+package final class HTTP3Session: MultiplexedSession {
     package enum State {
         case open
         /// Closing locally; the final packet has not been produced yet.
@@ -23,7 +23,7 @@ package final class HTTP3Session: StreamSession {
     }
 
     let configuration: HTTP3Configuration
-    private unowned(unsafe) let host: any QUICHost
+    private unowned(unsafe) let host: any QUICSessionDelegate
     private(set) var handle: OpaquePointer?
     package private(set) var state = State.open
     /// Whether the handshake is done.
@@ -45,7 +45,7 @@ package final class HTTP3Session: StreamSession {
     /// Creates a session to be started with ``open(_:from:keys:now:)``.
     ///
     /// `host` must outlive it.
-    package init(_ configuration: HTTP3Configuration, host: any QUICHost, workspace: SectionWorkspace) {
+    package init(_ configuration: HTTP3Configuration, host: any QUICSessionDelegate, workspace: HeaderBufferPool) {
         self.configuration = configuration
         self.host = host
         super.init(
@@ -61,19 +61,19 @@ package final class HTTP3Session: StreamSession {
     /// Creates the connection for an Initial packet, which must be passed to `receive` next.
     ///
     /// Returns false if out of memory.
-    package func open(_ opening: QUICOpening, from client: UnsafeRawBufferPointer, keys: QUICKeys, now: UInt64) -> Bool
+    package func open(_ opening: QUICInitialPacket, from client: UnsafeRawBufferPointer, keys: QUICKeys, now: UInt64) -> Bool
     {
         self.now = now
         var opening = opening.library
         self.handle = keys.current.tickets.withUnsafeBytes { ticketKey in
             var settings = quic_settings(
-                events: HTTP3Library.events,
+                events: HTTP3Callbacks.events,
                 ticket_key: quic_bytes(ticketKey),
                 asks_for_certificate: self.configuration.asksForCertificate,
                 handshake_timeout: self.configuration.timeouts.handshake,
                 idle_timeout: self.configuration.timeouts.idle,
                 streams: UInt64(self.configuration.streams),
-                stream_window: UInt64(BodyWindow.initialSize),
+                stream_window: UInt64(StreamReceiveWindow.initialSize),
                 connection_window: UInt64(HTTP3Configuration.connectionWindow),
                 section_size: UInt64(self.headLimits.sectionSize)
             )
@@ -228,10 +228,10 @@ package final class HTTP3Session: StreamSession {
     }
 
     /// Closes the connection and aborts all streams.
-    package func end(_ code: HTTP2Code) {
+    package func end(_ code: HTTP2ErrorCode) {
         guard self.state == .open else { return }
         (self.state, self.isBroken) = (.closing, true)
-        self.use { quic_set_error($0, HTTP3Code(code).rawValue) }
+        self.use { quic_set_error($0, HTTP3ErrorCode(code).rawValue) }
     }
 
     override func end(after abuse: ClientAbuse) {
@@ -265,7 +265,7 @@ package final class HTTP3Session: StreamSession {
             return budget <= 0
         }
         self.state = .closed
-        let count = quic_write_close(self.handle, HTTP3Code.noError.rawValue, sink.room, &destination, now)
+        let count = quic_write_close(self.handle, HTTP3ErrorCode.noError.rawValue, sink.room, &destination, now)
         if count > 0 { self.hand(count, to: sink, &destination) }
         return false
     }
@@ -290,7 +290,7 @@ package final class HTTP3Session: StreamSession {
 /// The services that a QUIC session needs from its listener.
 ///
 /// Called from within session methods.
-package protocol QUICHost: AnyObject {
+package protocol QUICSessionDelegate: AnyObject {
     /// Registers a new connection ID and returns it with its key.
     ///
     /// Nil closes the connection.

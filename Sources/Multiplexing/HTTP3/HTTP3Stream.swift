@@ -9,7 +9,7 @@ final class HTTP3Stream: MessageStream {
     let id: Int64
     private unowned(unsafe) let session: HTTP3Session
     /// The section being received, or waiting for ``deliverPendingHead(endsStream:)``.
-    private var section: FieldSection?
+    private var section: HeaderSection?
     /// The section's size so far, including per-header overhead.
     private var sectionSize = 0
     private var isHeadUnsettled = false
@@ -90,22 +90,22 @@ final class HTTP3Stream: MessageStream {
             // A client that has its response may reset its sending side and keep reading (RFC 9114 section 4.1).
             return
         } else {
-            quic_reset(self.session.handle, self.id, HTTP3Code.requestCancelled.rawValue)
+            quic_reset(self.session.handle, self.id, HTTP3ErrorCode.requestCancelled.rawValue)
         }
         self.session.streamClosed(self, .cancel)
     }
 
     override func consume(_ count: Int) { self.session.use { quic_grant($0, self.id, UInt(count)) } }
 
-    override func widenWindow() { self.consume(BodyWindow.fullSize - BodyWindow.initialSize) }
+    override func widenWindow() { self.consume(StreamReceiveWindow.fullSize - StreamReceiveWindow.initialSize) }
 
     // MARK: The response
 
-    override func submitInterim(_ table: FieldTable) {
+    override func submitInterim(_ table: OutboundHeaderList) {
         self.session.use { quic_submit_interim($0, self.id, table.fields, UInt(table.count)) }
     }
 
-    override func submitResponse(_ table: FieldTable, hasBody: Bool) {
+    override func submitResponse(_ table: OutboundHeaderList, hasBody: Bool) {
         table.protect(self.secretNames)
         self.session.use { quic_submit_response($0, self.id, table.fields, UInt(table.count), hasBody) }
     }
@@ -164,10 +164,10 @@ final class HTTP3Stream: MessageStream {
         guard !self.isForgotten else { return }
         let code = self.resetCode ?? .noError
         if self.isSent, code == .noError {
-            let reason: HTTP3Code = self.input == .refused ? .messageError : .noError
+            let reason: HTTP3ErrorCode = self.input == .refused ? .messageError : .noError
             quic_stop_reading(self.session.handle, self.id, reason.rawValue)
         } else {
-            quic_reset(self.session.handle, self.id, HTTP3Code(code).rawValue)
+            quic_reset(self.session.handle, self.id, HTTP3ErrorCode(code).rawValue)
         }
         // Do not wait for the libraries to close the stream: the client may never acknowledge the reset.
         if self.isOver { self.session.streamClosed(self, code) }

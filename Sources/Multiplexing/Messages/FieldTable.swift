@@ -4,7 +4,7 @@ import HTTPWire
 /// A reusable array of headers in libnghttp2's format.
 ///
 /// The library copies them and lowercases their names.
-final class FieldTable {
+final class OutboundHeaderList {
     private(set) var fields: UnsafeMutablePointer<nghttp2_nv>
     private var capacity = 64
     private(set) var count = 0
@@ -47,7 +47,7 @@ final class FieldTable {
     ///
     /// Returns false if it is malformed.
     func add(line: UnsafeRawBufferPointer) -> Bool {
-        guard let field = WrittenField(line) else { return false }
+        guard let field = SerializedHeader(line) else { return false }
         self.add(field.name, field.value)
         return true
     }
@@ -103,7 +103,7 @@ final class FieldTable {
 }
 
 /// The name and value of a header line that the proxy serialized.
-struct WrittenField {
+struct SerializedHeader {
     let name: UnsafeRawBufferPointer
     /// The trimmed value.
     let value: UnsafeRawBufferPointer
@@ -122,7 +122,7 @@ struct WrittenField {
 }
 
 /// Splits the proxy's own output into CRLF-terminated lines.
-struct WrittenLines {
+struct CRLFLineReader {
     private let text: UnsafeRawBufferPointer
     /// The number of bytes consumed.
     private(set) var position = 0
@@ -132,7 +132,7 @@ struct WrittenLines {
     /// Returns the next complete line without its CRLF, if any.
     mutating func next() -> UnsafeRawBufferPointer? {
         let start = self.position
-        let end = FieldText.lineEnd(in: self.text, from: start)
+        let end = HeaderSyntax.lineEnd(in: self.text, from: start)
         guard end + 1 < self.text.count, self.text[end + 1] == 0x0A else { return nil }
         self.position = end + 2
         return UnsafeRawBufferPointer(rebasing: self.text[start..<end])

@@ -1,7 +1,7 @@
 import HTTPWire
 
 /// The HTTP/1.1 framing applied to a body that arrives in DATA frames.
-enum FramedBody: Equatable {
+enum InboundBodyFraming: Equatable {
     case none
     /// Content-Length is known, and this many bytes remain.
     case length(UInt64)
@@ -16,7 +16,7 @@ enum FramedBody: Equatable {
     /// Forwards body data.
     ///
     /// Throws if it exceeds Content-Length.
-    mutating func append(_ data: UnsafeRawBufferPointer, to user: any MessageStreamUser) throws(SectionFault) {
+    mutating func append(_ data: UnsafeRawBufferPointer, to user: any MessageStreamDelegate) throws(HeaderSectionError) {
         switch self {
         case .none: throw .malformedLength
         case .length(let left):
@@ -39,7 +39,7 @@ enum FramedBody: Equatable {
     /// Throws if it is shorter than Content-Length.
     ///
     /// Serialized `trailers` are dropped unless the body is chunked, because HTTP/1.1 has no other way to send them.
-    mutating func end(trailers: UnsafeRawBufferPointer?, to user: any MessageStreamUser) throws(SectionFault) {
+    mutating func end(trailers: UnsafeRawBufferPointer?, to user: any MessageStreamDelegate) throws(HeaderSectionError) {
         let framing = self
         self = .none
         if case .length(let left) = framing, left > 0 { throw .malformedLength }

@@ -31,7 +31,7 @@ package struct WebSocketKey: Equatable, Sendable {
 }
 
 /// An HTTP/1.1 Upgrade request, which becomes an extended CONNECT stream in HTTP/2 (RFC 8441).
-struct ProtocolChange: Equatable {
+struct UpgradeRequest: Equatable {
     /// The protocol's name, such as `websocket`.
     let name: String
     /// The WebSocket key, if any.

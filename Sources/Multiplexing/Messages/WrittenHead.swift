@@ -4,7 +4,7 @@ import HTTPWire
 /// Translates an HTTP/1.1 head serialized by the proxy into an ``OutboundHeaderList``.
 ///
 /// The strict parser has already validated it. Only the proxy's exact output format is accepted.
-struct WrittenHead {
+struct OutboundHead {
     /// How the body is delimited.
     enum Framing: Equatable {
         /// No header indicates a body.
@@ -20,7 +20,7 @@ struct WrittenHead {
     /// Whether this is a HEAD request, whose response has no body.
     private(set) var isHead = false
     /// The requested protocol upgrade, if any.
-    private(set) var change: ProtocolChange?
+    private(set) var change: UpgradeRequest?
     /// The first entry of the table that is used.
     private(set) var firstField = 0
 
@@ -34,9 +34,9 @@ struct WrittenHead {
     /// Translates a response head; nil if it is malformed.
     ///
     /// `isGRPC` marks the response to a gRPC call.
-    init?(response text: UnsafeRawBufferPointer, to table: FieldTable, isGRPC: Bool) {
+    init?(response text: UnsafeRawBufferPointer, to table: OutboundHeaderList, isGRPC: Bool) {
         table.clear(keeping: 1)
-        var lines = WrittenLines(text)
+        var lines = CRLFLineReader(text)
         guard let line = lines.next(), line.count >= 12, line.begins(with: "HTTP/1.1 ") else { return nil }
         let status = UnsafeRawBufferPointer(rebasing: line[9..<12])
         self.status = status.reduce(0) { $0 * 10 + Int($1 &- 0x30) }
@@ -48,12 +48,12 @@ struct WrittenHead {
                 self.length = lines.position
                 return
             }
-            guard let field = WrittenField(line) else { return nil }
+            guard let field = SerializedHeader(line) else { return nil }
             if isChange, ASCII.equals(field.name, lowercase: UnsafeRawBufferPointer("sec-websocket-accept")) {
                 continue
             }
             // A failed gRPC call gets a trailers-only response, which should have no Content-Length.
-            if isGRPC, KnownField(field.name) == .contentLength, field.value.equals("0") {
+            if isGRPC, KnownHeader(field.name) == .contentLength, field.value.equals("0") {
                 self.framing = .length(0)
                 continue
             }
@@ -65,10 +65,10 @@ struct WrittenHead {
     /// Translates a request head; nil if it is malformed.
     ///
     /// `scheme` is used if X-Forwarded-Proto is absent.
-    init?(request text: UnsafeRawBufferPointer, to table: FieldTable, scheme: StaticString) {
+    init?(request text: UnsafeRawBufferPointer, to table: OutboundHeaderList, scheme: StaticString) {
         // Reserve the pseudo-headers, four of which are always present.
         table.clear(keeping: 5)
-        var lines = WrittenLines(text)
+        var lines = CRLFLineReader(text)
         guard let line = lines.next(), let methodEnd = line.firstIndex(of: 0x20),
             let targetEnd = line.lastIndex(of: 0x20), methodEnd < targetEnd
         else { return nil }
@@ -80,14 +80,14 @@ struct WrittenHead {
                 self.length = lines.position
                 break
             }
-            guard let field = WrittenField(line) else { return nil }
+            guard let field = SerializedHeader(line) else { return nil }
             self.add(field, to: table)
         }
         guard self.length > 0 else { return nil }
         // Some gRPC implementations reject calls without this header.
         if self.isGRPC { table.add(UnsafeRawBufferPointer("te"), UnsafeRawBufferPointer("trailers")) }
         if let upgrade = self.upgrade {
-            self.change = ProtocolChange(name: String(decoding: upgrade, as: UTF8.self), key: self.key)
+            self.change = UpgradeRequest(name: String(decoding: upgrade, as: UTF8.self), key: self.key)
             table.remove("content-length")
             table.set(0, UnsafeRawBufferPointer(":method"), UnsafeRawBufferPointer("CONNECT"))
             table.set(1, UnsafeRawBufferPointer(":protocol"), upgrade)
@@ -102,9 +102,9 @@ struct WrittenHead {
     }
 
     /// Adds a header unless it is hop-by-hop, and records what it says about the message.
-    private mutating func add(_ field: WrittenField, to table: FieldTable) {
+    private mutating func add(_ field: SerializedHeader, to table: OutboundHeaderList) {
         var isSecret = false
-        switch KnownField(field.name) {
+        switch KnownHeader(field.name) {
         case .connection, .keepAlive, .proxyConnection, .te: return
         case .transferEncoding:
             self.framing = .chunked
@@ -126,7 +126,7 @@ struct WrittenHead {
     }
 
     /// Records values such as the WebSocket key.
-    private mutating func note(_ field: WrittenField) {
+    private mutating func note(_ field: SerializedHeader) {
         switch field.name.count {
         case 12 where ASCII.equals(field.name, lowercase: UnsafeRawBufferPointer("content-type")):
             self.isGRPC = field.value.isGRPC

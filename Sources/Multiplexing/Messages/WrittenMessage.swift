@@ -3,7 +3,7 @@ import HTTPWire
 /// Tracks an outbound HTTP/1.1 message while it is converted to frames.
 ///
 /// Heads and lines are never split, because the proxy writes them whole.
-struct WrittenMessage {
+struct OutboundMessageParser {
     /// Classifies the next bytes of the message.
     enum Part {
         case head
@@ -41,7 +41,7 @@ struct WrittenMessage {
     private var state = State.head
 
     /// Moves past the head to a body with the given framing.
-    mutating func headWasUsed(_ framing: WrittenHead.Framing, isTunnel: Bool) {
+    mutating func headWasUsed(_ framing: OutboundHead.Framing, isTunnel: Bool) {
         switch framing {
         case _ where isTunnel: self.state = .tunnel
         case .none, .length(0): self.state = .over

@@ -4,16 +4,16 @@ package import Cryptography
 /// Identifies the group of sockets that owns a connection.
 ///
 /// Only cluster members can decrypt it from a connection ID.
-package struct QUICHome: Hashable, Sendable {
+package struct QUICSocketGroupID: Hashable, Sendable {
     /// A hash of the name of the host or node that owns the sockets.
     package struct Owner: Hashable, Sendable {
         let bytes: [UInt8]
 
         /// A host, whose instances share sockets that outlive each of them.
-        package static func host(_ name: String) -> Self { Self(bytes: QUICHome.hash("host \(name)", count: 6)) }
+        package static func host(_ name: String) -> Self { Self(bytes: QUICSocketGroupID.hash("host \(name)", count: 6)) }
 
         /// A node that has opened sockets itself.
-        package static func node(_ name: String) -> Self { Self(bytes: QUICHome.hash("node \(name)", count: 6)) }
+        package static func node(_ name: String) -> Self { Self(bytes: QUICSocketGroupID.hash("node \(name)", count: 6)) }
     }
 
     package let owner: Owner
@@ -70,7 +70,7 @@ package struct QUICKeys: Sendable {
         }
 
         /// Creates a connection ID that routes to a slot of a socket group.
-        package func makeID(_ home: QUICHome, slot: Int) -> ConnectionID {
+        package func makeID(_ home: QUICSocketGroupID, slot: Int) -> ConnectionID {
             var block = home.bytes
             let used = block.count
             block += repeatElement(0, count: AES128.size - used)
@@ -81,7 +81,7 @@ package struct QUICKeys: Sendable {
         /// Decrypts an ID's socket group.
         ///
         /// The result is random if the ID was made with another key.
-        package func home(of id: ConnectionID) -> QUICHome { QUICHome(block: self.ids.decrypt(id.block)) }
+        package func home(of id: ConnectionID) -> QUICSocketGroupID { QUICSocketGroupID(block: self.ids.decrypt(id.block)) }
     }
 
     /// The key for new IDs, tokens and tickets.

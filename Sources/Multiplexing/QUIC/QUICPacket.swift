@@ -62,7 +62,7 @@ package struct QUICPacket {
 /// A view of a QUIC Initial packet.
 ///
 /// Addresses are raw socket addresses, and dates are Unix nanoseconds.
-package struct QUICOpening {
+package struct QUICInitialPacket {
     private(set) var library = quic_opening()
 
     /// Parses a packet and verifies its token; nil if it cannot open a connection.

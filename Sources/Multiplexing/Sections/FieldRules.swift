@@ -1,13 +1,13 @@
 import HTTPWire
 
-extension KnownField {
+extension KnownHeader {
     /// Validates and classifies a header or trailer (RFC 9113 section 8.2).
     ///
     /// An invalid one could change meaning when serialized as HTTP/1.1.
-    init(checking name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) throws(SectionFault) {
-        guard FieldText.isName(name) else { throw .malformedName }
-        guard FieldText.isValue(value) else { throw .malformedValue }
-        let known = KnownField(name)
+    init(checking name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) throws(HeaderSectionError) {
+        guard HeaderSyntax.isName(name) else { throw .malformedName }
+        guard HeaderSyntax.isValue(value) else { throw .malformedValue }
+        let known = KnownHeader(name)
         switch known {
         case .connection, .keepAlive, .proxyConnection, .transferEncoding, .upgrade: throw .connectionField
         default: self = known

@@ -4,16 +4,16 @@ import HTTPWire
 ///
 /// The strict parser validates the result, so this class rejects only HTTP/2-specific errors and anything that would
 /// change meaning in HTTP/1.1. An oversized section is truncated just past its limit so that the parser rejects it.
-class FieldSection {
+class HeaderSection {
     /// The violated rule and, if relevant, the header's name.
-    struct Fault: Error {
-        let rule: SectionFault
+    struct Violation: Error {
+        let rule: HeaderSectionError
         let field: String?
     }
 
     /// The maximum size of the translated section.
     final var limit = 0
-    final var fault: Fault?
+    final var fault: Violation?
 
     func begin(limit: Int) {
         self.limit = limit
@@ -22,27 +22,27 @@ class FieldSection {
 
     final func fieldArrived(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) {
         guard self.fault == nil else { return }
-        do throws(SectionFault) {
+        do throws(HeaderSectionError) {
             try self.add(name, value)
         } catch {
             let isNamed = error.isOfOneField && name.count <= 256
-            self.fault = Fault(rule: error, field: isNamed ? String(decoding: name, as: UTF8.self) : nil)
+            self.fault = Violation(rule: error, field: isNamed ? String(decoding: name, as: UTF8.self) : nil)
         }
     }
 
     /// Appends a header to the translation.
-    func add(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) throws(SectionFault) {}
+    func add(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) throws(HeaderSectionError) {}
 
     /// Delivers the completed section to its stream.
-    func complete(_ stream: MessageStream, endsStream: Bool) throws(SectionFault) {}
+    func complete(_ stream: MessageStream, endsStream: Bool) throws(HeaderSectionError) {}
 
     /// Throws any earlier violation, or else completes the section.
-    final func finish(_ stream: MessageStream, endsStream: Bool) throws(Fault) {
+    final func finish(_ stream: MessageStream, endsStream: Bool) throws(Violation) {
         if let fault = self.fault { throw fault }
-        do throws(SectionFault) {
+        do throws(HeaderSectionError) {
             try self.complete(stream, endsStream: endsStream)
         } catch {
-            throw Fault(rule: error, field: nil)
+            throw Violation(rule: error, field: nil)
         }
     }
 }

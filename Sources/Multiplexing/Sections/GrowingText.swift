@@ -1,7 +1,7 @@
 import HTTPWire
 
 /// A growable byte buffer that is reused between messages.
-struct GrowingText: ~Copyable {
+struct ReusableByteBuffer: ~Copyable {
     private var base: UnsafeMutableRawPointer
     private var capacity: Int
     private(set) var count = 0

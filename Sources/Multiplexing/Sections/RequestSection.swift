@@ -1,10 +1,10 @@
 import HTTPWire
 
 /// A request's header section, which becomes the head of an HTTP/1.1 request.
-final class RequestSection: FieldSection {
+final class RequestHeaderSection: HeaderSection {
     /// Request metadata that the stream needs in addition to the head.
-    struct Facts {
-        var body = FramedBody.none
+    struct Metadata {
+        var body = InboundBodyFraming.none
         /// Whether the method is HEAD, so the response has no body regardless of its headers.
         var isHead = false
         var isGRPC = false
@@ -15,14 +15,14 @@ final class RequestSection: FieldSection {
     }
 
     /// The ranges of the pseudo-header values in ``pseudoText``.
-    private struct PseudoFields {
+    private struct PseudoHeaders {
         var method: ByteRange?
         var scheme: ByteRange?
         var authority: ByteRange?
         var path: ByteRange?
         var wantedProtocol: ByteRange?
 
-        mutating func note(_ name: UnsafeRawBufferPointer, _ value: ByteRange) throws(SectionFault) {
+        mutating func note(_ name: UnsafeRawBufferPointer, _ value: ByteRange) throws(HeaderSectionError) {
             if name.equals(":method") {
                 try Self.set(&self.method, value)
             } else if name.equals(":path") {
@@ -38,24 +38,24 @@ final class RequestSection: FieldSection {
             }
         }
 
-        private static func set(_ field: inout ByteRange?, _ value: ByteRange) throws(SectionFault) {
+        private static func set(_ field: inout ByteRange?, _ value: ByteRange) throws(HeaderSectionError) {
             guard field == nil else { throw .repeatedPseudoField }
             field = value
         }
     }
 
-    private var text = GrowingText()
-    private var pseudoText = GrowingText(capacity: 256)
-    private var pseudo = PseudoFields()
+    private var text = ReusableByteBuffer()
+    private var pseudoText = ReusableByteBuffer(capacity: 256)
+    private var pseudo = PseudoHeaders()
     /// The joined cookies.
     ///
     /// HTTP/2 may split them over several headers, but HTTP/1.1 may not (RFC 9113 section 8.2.3).
-    private var cookies = GrowingText(capacity: 256)
+    private var cookies = ReusableByteBuffer(capacity: 256)
     private var hasLine = false
     private var length: UInt64?
     /// Whether servers expect a Content-Length even for an empty body (RFC 9110 section 8.6).
     private var meansBody = false
-    private var facts = Facts()
+    private var facts = Metadata()
     private let randomWord: () -> UInt64
 
     /// Creates a section.
@@ -68,14 +68,14 @@ final class RequestSection: FieldSection {
         self.text.clear()
         self.pseudoText.clear()
         self.cookies.clear()
-        self.pseudo = PseudoFields()
-        self.facts = Facts()
+        self.pseudo = PseudoHeaders()
+        self.facts = Metadata()
         self.hasLine = false
         self.length = nil
         self.meansBody = false
     }
 
-    override func add(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) throws(SectionFault) {
+    override func add(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) throws(HeaderSectionError) {
         if name.first == UInt8(ascii: ":") {
             guard !self.hasLine else { throw .misplacedPseudoField }
             try self.addPseudo(name, value)
@@ -83,7 +83,7 @@ final class RequestSection: FieldSection {
         }
         if !self.hasLine { try self.writeLine() }
         let isTooLong = self.text.count + self.cookies.count >= self.limit
-        switch try KnownField(checking: name, value) {
+        switch try KnownHeader(checking: name, value) {
         case .te:
             // TE is hop-by-hop and is not forwarded. Every HTTP/2 hop supports trailers.
             guard ASCII.equals(value, lowercase: UnsafeRawBufferPointer("trailers")) else { throw .connectionField }
@@ -104,8 +104,8 @@ final class RequestSection: FieldSection {
         }
     }
 
-    private func addPseudo(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) throws(SectionFault) {
-        guard FieldText.isValue(value) else { throw .malformedValue }
+    private func addPseudo(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) throws(HeaderSectionError) {
+        guard HeaderSyntax.isValue(value) else { throw .malformedValue }
         let start = self.pseudoText.count
         try self.pseudo.note(name, ByteRange(from: start, to: start + value.count))
         self.pseudoText.append(value)
@@ -121,7 +121,7 @@ final class RequestSection: FieldSection {
     }
 
     /// Writes the request line and Host.
-    private func writeLine() throws(SectionFault) {
+    private func writeLine() throws(HeaderSectionError) {
         self.hasLine = true
         let text = self.pseudoText.bytes
         guard let method = self.pseudo.method?.slice(of: text) else { throw .missingPseudoField }
@@ -130,11 +130,11 @@ final class RequestSection: FieldSection {
         guard let scheme = self.pseudo.scheme?.slice(of: text), let path = self.pseudo.path?.slice(of: text) else {
             throw .missingPseudoField
         }
-        guard FieldText.isToken(method) else { throw .malformedMethod }
+        guard HeaderSyntax.isToken(method) else { throw .malformedMethod }
         guard scheme.equals("https") || scheme.equals("http") else { throw .unknownScheme }
         // An absolute URI here could name a different host from the one used for routing.
         let isRooted = path.first == UInt8(ascii: "/") || (path.equals("*") && method.equals("OPTIONS"))
-        guard isRooted, FieldText.isTarget(path) else { throw .malformedPath }
+        guard isRooted, HeaderSyntax.isTarget(path) else { throw .malformedPath }
         self.facts.isHead = method.equals("HEAD")
         self.meansBody = method.equals("POST") || method.equals("PUT") || method.equals("PATCH")
         if wantedProtocol == nil { self.text.append(method) } else { self.text.append("GET") }
@@ -148,11 +148,11 @@ final class RequestSection: FieldSection {
         if let wantedProtocol { try self.ask(for: wantedProtocol, method: method) }
     }
 
-    private func ask(for name: UnsafeRawBufferPointer, method: UnsafeRawBufferPointer) throws(SectionFault) {
+    private func ask(for name: UnsafeRawBufferPointer, method: UnsafeRawBufferPointer) throws(HeaderSectionError) {
         guard method.equals("CONNECT") else { throw .unknownPseudoField }
         // Allow one name with an optional version. A list would request several protocols (RFC 9110 section 7.8).
         let parts = name.split(separator: UInt8(ascii: "/"), maxSplits: 1, omittingEmptySubsequences: false)
-        guard parts.allSatisfy({ FieldText.isToken(UnsafeRawBufferPointer(rebasing: $0)) }) else {
+        guard parts.allSatisfy({ HeaderSyntax.isToken(UnsafeRawBufferPointer(rebasing: $0)) }) else {
             throw .malformedValue
         }
         self.facts.asksForProtocol = true
@@ -167,7 +167,7 @@ final class RequestSection: FieldSection {
         self.facts.key = key
     }
 
-    override func complete(_ stream: MessageStream, endsStream: Bool) throws(SectionFault) {
+    override func complete(_ stream: MessageStream, endsStream: Bool) throws(HeaderSectionError) {
         if !self.hasLine { try self.writeLine() }
         if self.cookies.count > 0 { self.text.appendLine(UnsafeRawBufferPointer("Cookie"), self.cookies.bytes) }
         if self.facts.asksForProtocol {

@@ -1,17 +1,17 @@
 import HTTPWire
 
 /// Translates a backend's header section into an HTTP/1.1 response head.
-final class ResponseSection: FieldSection {
-    private var text = GrowingText()
+final class ResponseHeaderSection: HeaderSection {
+    private var text = ReusableByteBuffer()
     /// The status code, or 0 until it arrives.
     private var status = 0
     private var length: UInt64?
     private var isGRPC = false
     /// The upgrade requested on this stream, which a 2xx status accepts.
-    private var change: ProtocolChange?
+    private var change: UpgradeRequest?
 
     /// Resets the state for the next section.
-    func begin(limit: Int, change: ProtocolChange?) {
+    func begin(limit: Int, change: UpgradeRequest?) {
         self.begin(limit: limit)
         self.text.clear()
         self.status = 0
@@ -20,7 +20,7 @@ final class ResponseSection: FieldSection {
         self.change = change
     }
 
-    override func add(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) throws(SectionFault) {
+    override func add(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) throws(HeaderSectionError) {
         if name.first == UInt8(ascii: ":") {
             guard name.equals(":status") else { throw .unknownPseudoField }
             // A section that starts with a regular header has already failed, so this must be a duplicate.
@@ -29,7 +29,7 @@ final class ResponseSection: FieldSection {
             return
         }
         guard self.status > 0 else { throw .missingPseudoField }
-        switch try KnownField(checking: name, value) {
+        switch try KnownHeader(checking: name, value) {
         case .te: throw .connectionField
         case .contentLength:
             guard self.length == nil, let length = value.contentLength else { throw .malformedLength }
@@ -43,7 +43,7 @@ final class ResponseSection: FieldSection {
         }
     }
 
-    private func writeLine(_ value: UnsafeRawBufferPointer) throws(SectionFault) {
+    private func writeLine(_ value: UnsafeRawBufferPointer) throws(HeaderSectionError) {
         let isNumber = value.count == 3 && value.allSatisfy { UInt8(ascii: "0")...UInt8(ascii: "9") ~= $0 }
         let status = isNumber ? value.reduce(0) { $0 * 10 + Int($1 - UInt8(ascii: "0")) } : 0
         // HTTP/2 does not switch protocols (RFC 9113 section 8.6).
@@ -57,11 +57,11 @@ final class ResponseSection: FieldSection {
         self.text.append("HTTP/1.1 ")
         self.text.append(value)
         self.text.append(" ")
-        self.text.append(StatusPhrase.of(status))
+        self.text.append(ReasonPhrase.of(status))
         self.text.append("\r\n")
     }
 
-    override func complete(_ stream: MessageStream, endsStream: Bool) throws(SectionFault) {
+    override func complete(_ stream: MessageStream, endsStream: Bool) throws(HeaderSectionError) {
         guard self.status > 0 else { throw .missingPseudoField }
         let body = try self.endHead(stream, endsStream: endsStream)
         let isFinal = self.status >= 200 || body == .tunnel
@@ -69,7 +69,7 @@ final class ResponseSection: FieldSection {
     }
 
     /// Completes the head, and returns the framing of the body.
-    private func endHead(_ stream: MessageStream, endsStream: Bool) throws(SectionFault) -> FramedBody {
+    private func endHead(_ stream: MessageStream, endsStream: Bool) throws(HeaderSectionError) -> InboundBodyFraming {
         if self.status == 101, let change = self.change {
             self.text.append(string: "Connection: Upgrade\r\nUpgrade: \(change.name)\r\n")
             if let key = change.key { self.text.append(string: "Sec-WebSocket-Accept: \(key.answer)\r\n") }
@@ -81,7 +81,7 @@ final class ResponseSection: FieldSection {
             self.text.append("\r\n")
             return .none
         }
-        var body = FramedBody.none
+        var body = InboundBodyFraming.none
         if stream.isToHead || self.status == 204 || self.status == 304 {
             if let length = self.length { self.text.appendLength(length) }
         } else if endsStream {

@@ -1,5 +1,5 @@
 /// The reason a header or trailer section is malformed (RFC 9113 section 8) or unsupported.
-package enum SectionFault: Error, Equatable, CaseIterable, Sendable {
+package enum HeaderSectionError: Error, Equatable, CaseIterable, Sendable {
     /// The name is not a lowercase token.
     case malformedName
     /// The value has a control character such as CR, LF or NUL, or whitespace around it.

@@ -1,10 +1,10 @@
 import HTTPWire
 
 /// Translates a trailer section into the trailer lines of a chunked body.
-final class TrailerSection: FieldSection {
-    private var text = GrowingText()
+final class TrailerSection: HeaderSection {
+    private var text = ReusableByteBuffer()
     /// The gRPC status trailers, which are forwarded alone if the section is too large.
-    private var callEnd = GrowingText(capacity: 256)
+    private var callEnd = ReusableByteBuffer(capacity: 256)
     /// The number of trailers received, and the limit.
     private var (count, most) = (0, 0)
 
@@ -18,9 +18,9 @@ final class TrailerSection: FieldSection {
         (self.count, self.most) = (0, limits.headerFields)
     }
 
-    override func add(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) throws(SectionFault) {
+    override func add(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) throws(HeaderSectionError) {
         guard name.first != UInt8(ascii: ":") else { throw .misplacedPseudoField }
-        guard try KnownField(checking: name, value) != .te else { throw .connectionField }
+        guard try KnownHeader(checking: name, value) != .te else { throw .connectionField }
         self.count += 1
         if self.text.count < self.limit { self.text.appendLine(name, value) }
         if name.equals("grpc-status") || name.equals("grpc-message") {
@@ -36,7 +36,7 @@ final class TrailerSection: FieldSection {
         return UnsafeRawBufferPointer(rebasing: start[..<cut])
     }
 
-    override func complete(_ stream: MessageStream, endsStream: Bool) throws(SectionFault) {
+    override func complete(_ stream: MessageStream, endsStream: Bool) throws(HeaderSectionError) {
         guard endsStream else { throw .unfinishedTrailers }
         // The empty line counts too.
         let isTooLong = self.count > self.most || self.text.count + 2 > self.limit

@@ -3,7 +3,7 @@ import HTTPWire
 /// Converts the outbound HTTP/1.1 message to frames.
 extension MessageStream {
     /// The result of writing part of a message.
-    package enum Written: Equatable {
+    package enum WriteResult: Equatable {
         /// This many bytes were consumed.
         case used(Int)
         /// This many bytes are body data, which the delegate buffers until the library asks for it.
@@ -17,7 +17,7 @@ extension MessageStream {
     /// Consumes the next part of the outbound HTTP/1.1 message.
     ///
     /// Call again with the remaining bytes, even if empty, until it returns ``WriteResult/nothing``.
-    package func write(_ bytes: UnsafeRawBufferPointer) -> Written {
+    package func write(_ bytes: UnsafeRawBufferPointer) -> WriteResult {
         guard !self.isOver else { return .nothing }
         switch self.message.next(bytes) {
         case .head: return self.owner.isServer ? self.writeResponse(bytes) : self.writeRequest(bytes)
@@ -34,9 +34,9 @@ extension MessageStream {
         }
     }
 
-    private func writeResponse(_ bytes: UnsafeRawBufferPointer) -> Written {
+    private func writeResponse(_ bytes: UnsafeRawBufferPointer) -> WriteResult {
         let table = self.owner.workspace.table
-        guard let head = WrittenHead(response: bytes, to: table, isGRPC: self.isCall) else { return .broken }
+        guard let head = OutboundHead(response: bytes, to: table, isGRPC: self.isCall) else { return .broken }
         let isTunnel = head.status == 101
         guard head.status >= 200 || isTunnel else {
             self.submitInterim(table)
@@ -61,7 +61,7 @@ extension MessageStream {
     }
 
     /// Sends a response without a body.
-    private func finishResponse(_ table: FieldTable) {
+    private func finishResponse(_ table: OutboundHeaderList) {
         self.message.headWasUsed(.none, isTunnel: false)
         self.output = .complete
         self.noteCallStatus(table)
@@ -69,7 +69,7 @@ extension MessageStream {
         self.owner.wasSent(self)
     }
 
-    func noteCallStatus(_ table: FieldTable) {
+    func noteCallStatus(_ table: OutboundHeaderList) {
         guard self.isCall, let status = table.value(of: "grpc-status") else { return }
         self.callStatus = Int(String(decoding: status, as: UTF8.self))
     }
@@ -85,10 +85,10 @@ extension MessageStream {
     /// Converts trailers to the library's format.
     ///
     /// The bytes must outlive the returned list's use.
-    func table(of trailers: UnsafeRawBufferPointer) -> FieldTable {
+    func table(of trailers: UnsafeRawBufferPointer) -> OutboundHeaderList {
         let table = self.owner.workspace.table
         table.clear()
-        var lines = WrittenLines(trailers)
+        var lines = CRLFLineReader(trailers)
         while let line = lines.next() { _ = table.add(line: line) }
         return table
     }
@@ -151,7 +151,7 @@ extension MessageStream {
     ///
     /// Output already written is still sent as flow control allows, so a client sees the partial response and knows it
     /// is truncated.
-    package func reset(_ code: HTTP2Code) {
+    package func reset(_ code: HTTP2ErrorCode) {
         guard !self.isOver else { return }
         self.isOver = true
         if self.owner.isServer {

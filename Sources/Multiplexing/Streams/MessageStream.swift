@@ -5,7 +5,7 @@ import HTTPWire
 /// This is an abstract base class. Each HTTP version's subclass passes the outbound message to its library.
 package class MessageStream {
     /// The progress of the inbound message.
-    enum Input {
+    enum InboundState {
         /// Waiting for headers, possibly after an interim response.
         ///
         /// Can transition to all others.
@@ -20,7 +20,7 @@ package class MessageStream {
     }
 
     /// The progress of the outbound message.
-    enum Output {
+    enum OutboundState {
         /// Nothing but interim responses. Can transition to all others.
         case pending
         /// The head has been written.
@@ -31,22 +31,22 @@ package class MessageStream {
         case complete
     }
 
-    unowned(unsafe) let owner: StreamSession
+    unowned(unsafe) let owner: MultiplexedSession
     /// Set before the stream is used, and cleared when the `closed` event is delivered.
-    package var user: (any MessageStreamUser)?
+    package var user: (any MessageStreamDelegate)?
     /// The stream's index in the session's list.
     var place = 0
     /// The events not yet delivered to the delegate.
-    var news: StreamNews = []
+    var news: StreamEvents = []
 
     // The inbound message.
-    var input = Input.section
-    private var body = FramedBody.none
+    var input = InboundState.section
+    private var body = InboundBodyFraming.none
     /// The reason the inbound message was rejected, if it was.
-    package private(set) var fault: (rule: SectionFault, field: String?)?
+    package private(set) var fault: (rule: HeaderSectionError, field: String?)?
     /// The body bytes that the delegate has buffered but not consumed.
     private var unusedBytes = 0
-    private var window = BodyWindow()
+    private var window = StreamReceiveWindow()
 
     // The request.
     /// Whether the method is HEAD, so the response has no body regardless of its headers.
@@ -57,7 +57,7 @@ package class MessageStream {
     /// The generated WebSocket key that the backend must accept.
     package private(set) var key: WebSocketKey?
     /// The upgrade requested from the backend, if any.
-    var change: ProtocolChange?
+    var change: UpgradeRequest?
     /// Whether the stream is a tunnel for another protocol.
     package internal(set) var isTunnel = false
 
@@ -68,8 +68,8 @@ package class MessageStream {
     package var secretNames: [[UInt8]] = []
 
     // The outbound message.
-    var output = Output.pending
-    var message = WrittenMessage()
+    var output = OutboundState.pending
+    var message = OutboundMessageParser()
     /// The serialized trailers to send after the body.
     var trailers: [UInt8]?
     /// Whether the whole message, including its end, has been passed to the library.
@@ -77,7 +77,7 @@ package class MessageStream {
     /// Whether the exchange is done with the tunnel, and whether it was aborted.
     var (isLeft, isBroken) = (false, false)
     /// The code for the reset that follows the final flush; nil derives it from the stream's state.
-    var resetCode: HTTP2Code?
+    var resetCode: HTTP2ErrorCode?
     /// Whether the library is waiting to be resumed with more body data.
     var isBodyAwaited = false
     /// The call's gRPC status; nil while it is not known.
@@ -85,24 +85,24 @@ package class MessageStream {
     /// Whether the stream is closed or has been reset.
     package internal(set) var isOver = false
     /// The error code with which the library closed the stream; nil while it is open.
-    package internal(set) var closeCode: HTTP2Code?
+    package internal(set) var closeCode: HTTP2ErrorCode?
 
-    init(of owner: StreamSession) { self.owner = owner }
+    init(of owner: MultiplexedSession) { self.owner = owner }
 
     // MARK: Subclass hooks
 
     /// Sends a request head.
     ///
     /// Client sessions only.
-    func writeRequest(_ bytes: UnsafeRawBufferPointer) -> Written { .broken }
+    func writeRequest(_ bytes: UnsafeRawBufferPointer) -> WriteResult { .broken }
 
     /// Sends the headers of an interim response.
-    func submitInterim(_ table: FieldTable) { preconditionFailure("abstract") }
+    func submitInterim(_ table: OutboundHeaderList) { preconditionFailure("abstract") }
 
     /// Sends the headers of the final response.
     ///
     /// The library pulls the body later.
-    func submitResponse(_ table: FieldTable, hasBody: Bool) { preconditionFailure("abstract") }
+    func submitResponse(_ table: OutboundHeaderList, hasBody: Bool) { preconditionFailure("abstract") }
 
     /// Called when the outbound message has been fully written.
     func messageWasWritten() {}
@@ -121,7 +121,7 @@ package class MessageStream {
     /// Resets the stream immediately.
     ///
     /// Client sessions only.
-    func resetNow(_ code: HTTP2Code) { preconditionFailure("abstract") }
+    func resetNow(_ code: HTTP2ErrorCode) { preconditionFailure("abstract") }
 
     /// Whether flow control allows sending at least one body byte.
     var hasWindow: Bool { true }
@@ -139,7 +139,7 @@ package class MessageStream {
     }
 
     /// Handles a client's request head.
-    func requestArrived(_ facts: RequestSection.Facts, head: UnsafeRawBufferPointer, endsStream: Bool) {
+    func requestArrived(_ facts: RequestHeaderSection.Metadata, head: UnsafeRawBufferPointer, endsStream: Bool) {
         self.isToHead = facts.isHead
         // An extended CONNECT client would mistake the 200 of a gRPC error for an open tunnel.
         self.isCall = facts.isGRPC && !facts.asksForProtocol
@@ -149,7 +149,7 @@ package class MessageStream {
     }
 
     /// Handles a backend's interim or final response head.
-    func responseArrived(head: UnsafeRawBufferPointer, body: FramedBody, isFinal: Bool, endsStream: Bool) {
+    func responseArrived(head: UnsafeRawBufferPointer, body: InboundBodyFraming, isFinal: Bool, endsStream: Bool) {
         if isFinal {
             self.begin(head, body, endsStream: endsStream)
         } else {
@@ -158,7 +158,7 @@ package class MessageStream {
         }
     }
 
-    private func begin(_ head: UnsafeRawBufferPointer, _ body: FramedBody, endsStream: Bool) {
+    private func begin(_ head: UnsafeRawBufferPointer, _ body: InboundBodyFraming, endsStream: Bool) {
         self.user?.keep(head)
         self.body = body
         // In a client session, the tunnel starts when the response accepts it.
@@ -168,8 +168,8 @@ package class MessageStream {
     }
 
     /// Handles the end of a header or trailer section.
-    func sectionEnded(_ section: FieldSection, endsStream: Bool) {
-        do throws(FieldSection.Fault) {
+    func sectionEnded(_ section: HeaderSection, endsStream: Bool) {
+        do throws(HeaderSection.Fault) {
             try section.finish(self, endsStream: endsStream)
         } catch {
             self.refuse(error)
@@ -178,34 +178,34 @@ package class MessageStream {
 
     /// Handles the peer ending the stream after the body.
     func bodyEnded() {
-        do throws(SectionFault) {
+        do throws(HeaderSectionError) {
             try self.messageEnded(trailers: nil)
         } catch {
-            self.refuse(FieldSection.Fault(rule: error, field: nil))
+            self.refuse(HeaderSection.Violation(rule: error, field: nil))
         }
     }
 
     /// Handles a chunk of body data.
     func dataArrived(_ data: UnsafeRawBufferPointer) {
         guard self.input == .body, let user = self.user else {
-            if self.input == .section { self.refuse(FieldSection.Fault(rule: .missingPseudoField, field: nil)) }
+            if self.input == .section { self.refuse(HeaderSection.Violation(rule: .missingPseudoField, field: nil)) }
             self.consume(data.count)
             return
         }
-        do throws(SectionFault) {
+        do throws(HeaderSectionError) {
             try self.body.append(data, to: user)
             self.unusedBytes += data.count
             self.tell(.text)
         } catch {
             self.consume(data.count)
-            self.refuse(FieldSection.Fault(rule: error, field: nil))
+            self.refuse(HeaderSection.Violation(rule: error, field: nil))
         }
     }
 
     /// Ends the inbound message with optional serialized `trailers`.
     ///
     /// Throws if it is incomplete.
-    func messageEnded(trailers: UnsafeRawBufferPointer?) throws(SectionFault) {
+    func messageEnded(trailers: UnsafeRawBufferPointer?) throws(HeaderSectionError) {
         guard self.input == .body, let user = self.user else {
             if self.input == .section { throw .missingPseudoField }
             return
@@ -216,7 +216,7 @@ package class MessageStream {
     }
 
     /// Marks the inbound message as malformed and ignores the rest of it.
-    func refuse(_ fault: FieldSection.Fault) {
+    func refuse(_ fault: HeaderSection.Violation) {
         guard self.input != .refused else { return }
         self.input = .refused
         self.fault = (fault.rule, fault.field)
@@ -238,13 +238,13 @@ package class MessageStream {
         self.consume(count)
     }
 
-    func tell(_ news: StreamNews) { self.owner.tell(self, news) }
+    func tell(_ news: StreamEvents) { self.owner.tell(self, news) }
 }
 
 /// The flow control window for a request body (RFC 9113 section 6.9).
 ///
 /// It bounds how much a stream buffers while its backend is slow.
-struct BodyWindow {
+struct StreamReceiveWindow {
     /// The initial window size (RFC 9113 section 6.9.2).
     static let initialSize = 65_535
     /// The window of a body that is being forwarded: 5 MB a second at a round trip of 50 ms.

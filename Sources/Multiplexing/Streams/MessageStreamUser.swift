@@ -1,5 +1,5 @@
 /// Receives a stream's inbound message as HTTP/1.1 bytes and buffers its outbound body.
-package protocol MessageStreamUser: AnyObject {
+package protocol MessageStreamDelegate: AnyObject {
     /// The outbound body bytes waiting for flow control.
     var waitingBytes: Int { get }
 
@@ -16,11 +16,11 @@ package protocol MessageStreamUser: AnyObject {
     /// Handles stream events.
     ///
     /// May call into the session.
-    func streamChanged(_ news: StreamNews)
+    func streamChanged(_ news: StreamEvents)
 }
 
 /// The events on a stream since its delegate was last notified.
-package struct StreamNews: OptionSet, Sendable {
+package struct StreamEvents: OptionSet, Sendable {
     package let rawValue: UInt8
 
     package init(rawValue: UInt8) { self.rawValue = rawValue }
@@ -42,15 +42,15 @@ package struct StreamNews: OptionSet, Sendable {
 }
 
 /// Creates the delegates for a server session's streams.
-package protocol StreamSessionUser: AnyObject {
+package protocol StreamSessionDelegate: AnyObject {
     /// Returns the delegate for a new client stream.
     ///
     /// Must not call back into the session.
-    func user(for stream: MessageStream) -> any MessageStreamUser
+    func user(for stream: MessageStream) -> any MessageStreamDelegate
 }
 
 /// HTTP/2 error codes (RFC 9113 section 7).
-package struct HTTP2Code: Equatable, Sendable {
+package struct HTTP2ErrorCode: Equatable, Sendable {
     package let rawValue: UInt32
 
     package init(_ rawValue: UInt32) { self.rawValue = rawValue }

@@ -3,7 +3,7 @@
 /// A cancelled request costs a backend as much as a completed one. Search-as-you-type pages legitimately cancel about
 /// ten per second. A client that cancels thousands first has new requests rejected, which costs backends nothing, and
 /// then loses its connection.
-struct ResetAllowance {
+struct RapidResetLimiter {
     /// The client's status after a reset.
     enum Verdict: Equatable {
         case fine

@@ -4,13 +4,13 @@ import HTTPWire
 ///
 /// This is an abstract base class. Each HTTP version's subclass reads and writes the frames. Confined to one event
 /// loop.
-package class StreamSession {
+package class MultiplexedSession {
     package final let isServer: Bool
-    final let workspace: SectionWorkspace
+    final let workspace: HeaderBufferPool
     /// The limits for headers and trailers, measured in HTTP/1.1 form.
     final let headLimits: HeadLimits
     /// Creates stream delegates in a server session; nil in a client session.
-    package final unowned(unsafe) var user: (any StreamSessionUser)?
+    package final unowned(unsafe) var user: (any StreamSessionDelegate)?
 
     /// The streams that are open, or have a request that waits to be sent.
     package final private(set) var streams: [MessageStream] = []
@@ -20,7 +20,7 @@ package class StreamSession {
     /// The streams to reset once their output has been flushed.
     final var resetsDue: [MessageStream] = []
 
-    final var resets: ResetAllowance
+    final var resets: RapidResetLimiter
     /// The monotonic time of the last input, in nanoseconds.
     final var now: UInt64 = 0
     /// Whether new requests are rejected.
@@ -31,11 +31,11 @@ package class StreamSession {
     final var isBroken = false
 
     /// Creates a session that allows a client `streams` concurrent streams.
-    init(isServer: Bool, headLimits: HeadLimits, streams: Int, workspace: SectionWorkspace) {
+    init(isServer: Bool, headLimits: HeadLimits, streams: Int, workspace: HeaderBufferPool) {
         self.isServer = isServer
         self.headLimits = headLimits
         self.workspace = workspace
-        self.resets = ResetAllowance(streams: streams)
+        self.resets = RapidResetLimiter(streams: streams)
     }
 
     /// Closes the connection of an abusive client.
@@ -62,7 +62,7 @@ package class StreamSession {
     }
 
     /// Queues events for a stream's delegate.
-    final func tell(_ stream: MessageStream, _ news: StreamNews) {
+    final func tell(_ stream: MessageStream, _ news: StreamEvents) {
         if stream.news.isEmpty { self.changed.append(stream) }
         stream.news.formUnion(news)
     }
@@ -84,7 +84,7 @@ package class StreamSession {
     }
 
     /// Removes a stream that was closed or never opened.
-    final func streamClosed(_ stream: MessageStream, _ code: HTTP2Code) {
+    final func streamClosed(_ stream: MessageStream, _ code: HTTP2ErrorCode) {
         guard stream.closeCode == nil else { return }
         stream.closeCode = code
         self.judgeEnd(of: stream)

@@ -10,28 +10,28 @@ import Routing
 /// Reloads IP lists: files when they change, and URLs at their interval.
 ///
 /// A list that fails to load keeps its entries.
-final class BanLists: Sendable {
+final class BanListRefresher: Sendable {
     /// The delay before retrying a failed URL, unless its interval is shorter.
     private static let retryTime = Duration.seconds(60)
 
-    private struct Reading {
+    private struct LoadState {
         /// The list object that was loaded.
         ///
         /// If a reload re-adds a list, the object is new and empty.
-        var list: AddressList
+        var list: IPBlocklist
         var stamp: FileStamp?
         var due = ContinuousClock.now
         var isUnderWay = false
         var error: String?
     }
 
-    private let book: BanBook
-    private let client: ListClient
+    private let book: BanTable
+    private let client: RemoteListClient
     private let logger: Logger
     /// Keyed by file path or URL.
-    private let readings = NIOLockedValueBox<[String: Reading]>([:])
+    private let readings = NIOLockedValueBox<[String: LoadState]>([:])
 
-    init(_ book: BanBook, client: ListClient, logger: Logger) {
+    init(_ book: BanTable, client: RemoteListClient, logger: Logger) {
         (self.book, self.client, self.logger) = (book, client, logger)
     }
 
@@ -46,8 +46,8 @@ final class BanLists: Sendable {
     /// Reloads a list if a refresh is due.
     func refresh(_ source: BanList) async {
         let list = self.book.list(source)
-        let begun = self.readings.withLockedValue { readings -> Reading? in
-            var reading = readings[source.place].flatMap { $0.list === list ? $0 : nil } ?? Reading(list: list)
+        let begun = self.readings.withLockedValue { readings -> LoadState? in
+            var reading = readings[source.place].flatMap { $0.list === list ? $0 : nil } ?? LoadState(list: list)
             guard !reading.isUnderWay, reading.due <= .now else { return nil }
             reading.isUnderWay = true
             readings[source.place] = reading
@@ -71,14 +71,14 @@ final class BanLists: Sendable {
         )
     }
 
-    private static func read(_ path: String, after former: Reading) -> Reading {
+    private static func read(_ path: String, after former: LoadState) -> LoadState {
         var next = former
         next.stamp = FileStamp(path: path)
         // Skip a file that is unchanged or may still be being written.
         if next.stamp != nil, next.stamp == former.stamp || former.stamp != nil && next.stamp?.isFresh == true {
             return former
         }
-        do throws(AddressList.Fault) {
+        do throws(IPBlocklist.Fault) {
             try former.list.read(file: path)
             next.error = nil
         } catch {
@@ -88,7 +88,7 @@ final class BanLists: Sendable {
     }
 
     /// Downloads a list, and returns the error message on failure.
-    private func fetch(_ remote: Pool.RemoteList, into list: AddressList) async -> String? {
+    private func fetch(_ remote: Pool.RemoteList, into list: IPBlocklist) async -> String? {
         switch await self.client.fetch(remote, remote.headers.map { ($0.name, $0.value) }) {
         case .failed(let reason): return reason
         case .answer(200, _, let body):
@@ -96,7 +96,7 @@ final class BanLists: Sendable {
                 try await NIOThreadPool.singleton.runIfActive { try list.read(body) }
                 return nil
             } catch {
-                return (error as? AddressList.Fault)?.text ?? "\(error)"
+                return (error as? IPBlocklist.LoadError)?.text ?? "\(error)"
             }
         case .answer(let status, _, _): return "returned status \(status)"
         }

@@ -10,37 +10,37 @@ import Statistics
 
 /// Shares bans and offenses with other members, persists bans, and executes ban commands.
 final class BanService: Service {
-    private static let topic = MemberQuestions.Topic("offenses")
+    private static let topic = MemberRPC.Topic("offenses")
 
     private struct Message: Packable, Sendable {
-        var offenses: [Offenses] = []
+        var offenses: [OffenseReport] = []
 
         mutating func pack(_ packer: inout Packer) { packer.list(&self.offenses) }
     }
 
-    let book: BanBook
-    private let keepers: (clients: TableKeeper, networks: TableKeeper)
-    private let lists: BanLists
+    let book: BanTable
+    private let keepers: (clients: TableReplicator, networks: TableReplicator)
+    private let lists: BanListRefresher
     private let configuration: @Sendable () -> Configuration
-    private let questions: MemberQuestions
+    private let questions: MemberRPC
     private let logger: Logger
 
     /// Creates the service.
     ///
     /// `configuration` returns the active configuration.
     init(
-        _ book: BanBook,
-        _ part: Node.ClusterPart,
-        client: ListClient,
+        _ book: BanTable,
+        _ part: Node.ClusterContext,
+        client: RemoteListClient,
         configuration: @escaping @Sendable () -> Configuration
     ) {
         (self.book, self.configuration, self.questions, self.logger) = (
             book, configuration, part.questions, part.logger
         )
         self.keepers = (
-            TableKeeper(book.clients, name: "bans", part), TableKeeper(book.networks, name: "banned-networks", part)
+            TableReplicator(book.clients, name: "bans", part), TableReplicator(book.networks, name: "banned-networks", part)
         )
-        self.lists = BanLists(book, client: client, logger: part.logger)
+        self.lists = BanListRefresher(book, client: client, logger: part.logger)
         part.questions.answer(Self.topic) { (message: Message) in
             book.receive(message.offenses, now: WallClock.milliseconds)
             return NoContent()
@@ -97,7 +97,7 @@ final class BanService: Service {
         return count
     }
 
-    private func withRecords(_ body: ([KeyedEntry]) -> Void) {
+    private func withRecords(_ body: ([SharedTableRecord]) -> Void) {
         let now = WallClock.milliseconds
         for table in [self.book.clients, self.book.networks] {
             table.withParts { body($0.filter { $0.entry.end > now }) }
@@ -105,9 +105,9 @@ final class BanService: Service {
     }
 }
 
-extension BanService: BanDesk {
+extension BanService: BanAdmin {
     func report(client: String?, most: Int) async -> BansDocument? {
-        var (report, records) = (BansDocument(), [KeyedEntry]())
+        var (report, records) = (BansDocument(), [SharedTableRecord]())
         guard let client else {
             self.withRecords { part in
                 report.count += part.count
@@ -123,7 +123,7 @@ extension BanService: BanDesk {
         }
         guard let subject = BanSubject(client) else { return nil }
         let now = WallClock.milliseconds
-        var record = self.book.entry(of: subject, now: now).map { KeyedEntry(subject.key, $0) }
+        var record = self.book.entry(of: subject, now: now).map { SharedTableRecord(subject.key, $0) }
         if case .network(let network) = subject {
             let address = IPAddress(client) ?? network.address
             record = record ?? self.book.record(for: address, now: now)
@@ -134,7 +134,7 @@ extension BanService: BanDesk {
         return report
     }
 
-    func carryOut(_ order: BanOrder) async -> CommandOutcome {
+    func carryOut(_ order: BanRequest) async -> CommandOutcome {
         guard let subject = BanSubject(order.client) else {
             return .missing("\(order.client.prefix(64)) is not an address, a network or a key listed by apus bans")
         }
@@ -144,7 +144,7 @@ extension BanService: BanDesk {
         }
         if order.duration != nil, let obstacle = self.obstacle(to: subject, order) { return .conflict(obstacle) }
         let end = now + (order.duration?.nanoseconds ?? 0) / 1_000_000
-        let reason = order.reason.isEmpty ? "by an operator" : PlainText.of(order.reason, bytesMax: 200)
+        let reason = order.reason.isEmpty ? "by an operator" : TextSanitizer.of(order.reason, bytesMax: 200)
         let record = self.book.set(subject, until: end, limit: order.limit ?? 0, reason: reason, now: now)
         let keeper = self.book.table(of: subject) === self.book.clients ? self.keepers.clients : self.keepers.networks
         self.logger.info(
@@ -156,7 +156,7 @@ extension BanService: BanDesk {
     }
 
     /// Returns the reason a client may not be banned, if any.
-    private func obstacle(to subject: BanSubject, _ order: BanOrder) -> String? {
+    private func obstacle(to subject: BanSubject, _ order: BanRequest) -> String? {
         guard case .network(let network) = subject else {
             return order.limit == nil ? nil : "a key can be banned but not rate-limited"
         }
@@ -185,9 +185,9 @@ extension BanService: BanDesk {
 }
 
 extension BanReport {
-    fileprivate init(_ record: KeyedEntry) {
+    fileprivate init(_ record: SharedTableRecord) {
         self.init()
-        let facts = BanFacts(record.entry)
+        let facts = BanInfo(record.entry)
         (self.client, self.reason, self.origin) = (BanSubject(record.key).text, facts.reason, facts.origin)
         self.limit = record.entry.number == 0 ? nil : Int(record.entry.number)
         (self.since, self.until) = (Double(record.entry.time) / 1_000, Double(record.entry.end) / 1_000)

@@ -5,17 +5,17 @@ import Discovery
 import Gossip
 
 /// Lists and removes overrides for the admin API.
-struct DecisionDesk: Sendable {
+struct OverrideAdmin: Sendable {
     let cluster: ClusterService
     let discovery: Discovery
 
-    func report() async -> [DecisionReport] {
+    func report() async -> [OverrideReport] {
         let now = WallClock.milliseconds
         return await self.cluster.decisions().map { decision in
             let subject = decision.subject
             let isListed = self.discovery.origin(of: subject.backend, in: subject.pool) == .list
-            let isAddition = subject.property == .presence && decision.value != Decision.removed
-            return DecisionReport(decision, endsWithAddress: isListed && !isAddition && !decision.isKept, now: now)
+            let isAddition = subject.property == .presence && decision.value != BackendOverride.removed
+            return OverrideReport(decision, endsWithAddress: isListed && !isAddition && !decision.isKept, now: now)
         }
     }
 
@@ -37,14 +37,14 @@ struct DecisionDesk: Sendable {
     }
 }
 
-extension DecisionReport {
-    fileprivate init(_ decision: Decision, endsWithAddress: Bool, now: UInt64) {
+extension OverrideReport {
+    fileprivate init(_ decision: BackendOverride, endsWithAddress: Bool, now: UInt64) {
         self.init()
         (self.pool, self.backend, self.origin) = (decision.subject.pool, decision.subject.backend, decision.origin)
         switch decision.subject.property {
         case .weight: (self.change, self.weight) = (.weight, decision.value.map { Int($0) })
         case .drain: self.change = .drain
-        case .presence where decision.value == Decision.removed: self.change = .removed
+        case .presence where decision.value == BackendOverride.removed: self.change = .removed
         case .presence: (self.change, self.weight) = (.added, decision.value.map { Int($0) })
         }
         self.decidedAt = Double(decision.time.milliseconds) / 1_000

@@ -8,12 +8,12 @@ import ServiceLifecycle
 import Synchronization
 
 /// Removes the overrides of backends that service discovery no longer lists.
-final class DecisionReview: Service {
+final class OverrideCleanupService: Service {
     private static let interval = Duration.seconds(1)
 
     private let discovery: Discovery
     private let logger: Logger
-    private let state = Mutex(LapsedDecisions())
+    private let state = Mutex(StaleOverrideTracker())
     private let cluster = Mutex<ClusterService?>(nil)
 
     init(discovery: Discovery, logger: Logger) {
@@ -47,10 +47,10 @@ final class DecisionReview: Service {
     }
 
     /// Returns the overrides that end with their backend and whose backend this node no longer discovers.
-    private func gone(of decisions: [Decision]) -> [Decision.Subject: BackendKey] {
+    private func gone(of decisions: [BackendOverride]) -> [BackendOverride.Subject: BackendKey] {
         // Backends added by operators never come from discovery.
-        let ending = decisions.filter { !$0.isKept && ($0.kind == .override || $0.value == Decision.removed) }
-        var gone: [Decision.Subject: BackendKey] = [:]
+        let ending = decisions.filter { !$0.isKept && ($0.kind == .override || $0.value == BackendOverride.removed) }
+        var gone: [BackendOverride.Subject: BackendKey] = [:]
         for (pool, decisions) in Dictionary(grouping: ending, by: \.subject.pool) {
             let left = self.discovery.leftOut(Set(decisions.map(\.subject.backend)), of: pool)
             for subject in decisions.map(\.subject) where left.contains(subject.backend) {

@@ -4,7 +4,7 @@ import Gossip
 ///
 /// Addresses are reused, so a stale override could drain a new container. No query is needed, because members of every
 /// release list all their backends in their load reports.
-struct LapsedDecisions {
+struct StaleOverrideTracker {
     /// How long a backend must have been gone.
     static let patience = Duration.seconds(20)
 
@@ -15,8 +15,8 @@ struct LapsedDecisions {
         var named: Duration?
     }
 
-    private var absences: [Decision.Subject: Absence] = [:]
-    private var keys: [BackendKey: Set<Decision.Subject>] = [:]
+    private var absences: [BackendOverride.Subject: Absence] = [:]
+    private var keys: [BackendKey: Set<BackendOverride.Subject>] = [:]
 
     /// Whether any missing backend is being tracked.
     var isWatching: Bool { !keys.isEmpty }
@@ -32,7 +32,7 @@ struct LapsedDecisions {
     /// Updates the set of locally missing backends, each with its key in load reports.
     ///
     /// - Returns: The subjects of the overrides that are now stale.
-    mutating func review(_ gone: [Decision.Subject: BackendKey], at now: Duration) -> [Decision.Subject] {
+    mutating func review(_ gone: [BackendOverride.Subject: BackendKey], at now: Duration) -> [BackendOverride.Subject] {
         absences = gone.reduce(into: [:]) { $0[$1.key] = absences[$1.key] ?? Absence(since: now) }
         keys = gone.reduce(into: [:]) { $0[$1.value, default: []].insert($1.key) }
         return absences.filter { _, absence in

@@ -5,9 +5,9 @@ import Gossip
 import Statistics
 
 /// Aggregates statistics for the whole cluster or one member.
-extension Observer {
+extension StatisticsSampler {
     /// The node that handles an overview request.
-    struct Asked: Sendable {
+    struct LocalNode: Sendable {
         var name: String
         /// Nil on a standalone node.
         var cluster: ClusterService?
@@ -16,14 +16,14 @@ extension Observer {
     }
 
     /// Builds the cluster overview, or returns nil if the requested member is unknown.
-    func overview(_ question: OverviewQuestion, at asked: Asked) async -> Overview? {
+    func overview(_ question: OverviewQuery, at asked: LocalNode) async -> ClusterOverview? {
         async let ownReport = self.report()
         async let round = self.replies(question.member, at: asked)
         let cluster = await asked.cluster?.report()
         var own = await ownReport
         // Use the node's name in the cluster, which differs after a name conflict.
         let name = cluster?.members.first(where: \.isOwn)?.identity.name ?? asked.name
-        var overview = Overview()
+        var overview = ClusterOverview()
         overview.node = name
         overview.time = Double(WallClock.milliseconds) / 1_000
         overview.member = question.member
@@ -50,44 +50,44 @@ extension Observer {
         return overview
     }
 
-    private func replies(_ member: String?, at asked: Asked) async -> Replies.Round {
-        guard let cluster = asked.cluster, member != asked.name else { return Replies.Round() }
+    private func replies(_ member: String?, at asked: LocalNode) async -> MemberStatisticsCache.Round {
+        guard let cluster = asked.cluster, member != asked.name else { return MemberStatisticsCache.Round() }
         guard let member else { return await self.replies.all(by: cluster) }
-        return await Replies.ask([member], by: cluster)
+        return await MemberStatisticsCache.ask([member], by: cluster)
     }
 
     /// The delay in milliseconds after which all nodes have recorded a history step.
     private static let settlingTime: UInt64 = 1_500
 
     /// Returns the traffic history of the last 15 minutes.
-    func courses(_ question: CourseQuestion, at asked: Asked) async -> Courses {
-        let after = question.after / UInt64(History.stepSeconds)
+    func courses(_ question: TimeSeriesQuery, at asked: LocalNode) async -> TimeSeriesSet {
+        let after = question.after / UInt64(TrafficHistory.stepSeconds)
         // A step is numbered by the time of its beginning, but reported with the time of its end.
         let step = after > 0 ? after - 1 : 0
-        var courses = Courses()
+        var courses = TimeSeriesSet()
         if question.member == nil || question.member == asked.name {
             courses = self.courses(of: question.backend, after: step)
         }
         guard let cluster = asked.cluster, question.member != asked.name else { return courses }
         // The clocks of members may differ.
-        let ask = MemberQuestion(.courses, backend: question.backend, after: step, clock: WallClock.milliseconds)
+        let ask = StatisticsQuery(.courses, backend: question.backend, after: step, clock: WallClock.milliseconds)
         let bytes = Packer.bytes(ask)
         for reply in await cluster.inquire(bytes, of: question.member.map { [$0] }) {
-            guard case .answered(let answer) = reply.outcome, let other = Packer.value(Courses.self, in: answer) else {
+            guard case .answered(let answer) = reply.outcome, let other = Packer.value(TimeSeriesSet.self, in: answer) else {
                 continue
             }
             courses.add(other)
         }
         // Some members may not have recorded the latest step yet, so leave it for the next query.
         let settled = max(Self.settlingTime, WallClock.milliseconds) - Self.settlingTime
-        courses.cut(from: settled / (UInt64(History.stepSeconds) * 1_000))
+        courses.cut(from: settled / (UInt64(TrafficHistory.stepSeconds) * 1_000))
         return courses
     }
 }
 
 extension [MemberReport] {
     /// Replaces the older gossiped traffic figures with those the members just reported, so they add up to the total.
-    fileprivate mutating func setTraffic(_ reported: [(name: String, traffic: Tally)]) {
+    fileprivate mutating func setTraffic(_ reported: [(name: String, traffic: TrafficStats)]) {
         let traffic = Dictionary(reported, uniquingKeysWith: { first, _ in first })
         for index in self.indices {
             guard let traffic = traffic[self[index].name] else { continue }

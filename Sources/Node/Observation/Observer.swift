@@ -11,7 +11,7 @@ import Statistics
 /// Samples the data plane's counters and serves them to other members.
 ///
 /// It samples every five seconds, and more often while a client is watching.
-final class Observer: Service {
+final class StatisticsSampler: Service {
     /// The maximum age of statistics sent to a watching client, scaled by the cost of sampling.
     ///
     /// Sampling thousands of backends every second would use much of a CPU.
@@ -19,11 +19,11 @@ final class Observer: Service {
     /// How long a client counts as watching after a query.
     private static let watchTime = Duration.seconds(30)
     /// The length of a history step in milliseconds.
-    private static let step = UInt64(History.stepSeconds) * 1_000
+    private static let step = UInt64(TrafficHistory.stepSeconds) * 1_000
 
     private struct State {
-        var readings = Readings()
-        var history = History()
+        var readings = TrafficRateMeter()
+        var history = TrafficHistory()
         /// The full report with current rates, or nil while no client is watching.
         var report: NodeReport?
         /// The compact report kept while no client is watching, used for a member's first query.
@@ -42,9 +42,9 @@ final class Observer: Service {
     private let proxy: ProxyServer
     private let state = NIOLockedValueBox(State())
     /// The errors of configuration sources other than the main file.
-    let faults = NIOLockedValueBox<[OriginFault]>([])
+    let faults = NIOLockedValueBox<[OriginDiagnostic]>([])
     /// The latest reports from other members.
-    let replies = Replies()
+    let replies = MemberStatisticsCache()
 
     /// The monotonic time.
     static var now: Duration { .nanoseconds(Int64(clamping: NIODeadline.now().uptimeNanoseconds)) }
@@ -61,7 +61,7 @@ final class Observer: Service {
                 let rest = Self.step - WallClock.milliseconds % Self.step
                 guard (try? await Task.sleep(for: .milliseconds(Int64(rest)))) != nil else { return }
                 await self.look()
-                let number = History.lastStep(at: WallClock.milliseconds)
+                let number = TrafficHistory.lastStep(at: WallClock.milliseconds)
                 self.state.withLockedValue { state in
                     guard let last = state.readings.last else { return }
                     state.history.add(state.readings.present, of: last.subjects, step: number)
@@ -83,7 +83,7 @@ final class Observer: Service {
     /// Returns this node's traffic history of the last 15 minutes.
     ///
     /// `shift` offsets the steps to match the requester's clock.
-    func courses(of backend: TallySubject?, after step: UInt64, shift: Int64 = 0) -> Courses {
+    func courses(of backend: TrafficSubject?, after step: UInt64, shift: Int64 = 0) -> TimeSeriesSet {
         self.state.withLockedValue { $0.history }.courses(of: backend, after: step, shift: shift)
     }
 
@@ -92,13 +92,13 @@ final class Observer: Service {
     /// The cluster's event loop cannot wait for a sample, so the member gets the latest statistics now and fresher ones
     /// on its next query.
     func answer(_ question: [UInt8]) -> [UInt8]? {
-        guard let question = Packer.value(MemberQuestion.self, in: question) else { return nil }
+        guard let question = Packer.value(StatisticsQuery.self, in: question) else { return nil }
         switch question.content {
         case .numbers:
             if self.noteWatcher() { Task { await self.look() } }
             return Packer.bytes(self.present)
         case .courses:
-            let backend = question.backend.map { TallySubject(.backend, question.pool ?? "", $0) }
+            let backend = question.backend.map { TrafficSubject(.backend, question.pool ?? "", $0) }
             let shift = question.stepsAhead(of: WallClock.milliseconds)
             return Packer.bytes(self.courses(of: backend, after: question.after, shift: shift))
         case nil:
@@ -130,7 +130,7 @@ final class Observer: Service {
         Packer.bytes(report).withUnsafeBufferPointer { Array($0) }
     }
 
-    private static func unpack(_ packed: [[UInt8]], withRatesOf readings: Readings) -> NodeReport {
+    private static func unpack(_ packed: [[UInt8]], withRatesOf readings: TrafficRateMeter) -> NodeReport {
         let pieces = packed.compactMap { Packer.value(NodeReport.self, in: $0) }
         var report = pieces.last ?? NodeReport()
         report.pools = pieces.flatMap(\.pools)
@@ -153,7 +153,7 @@ final class Observer: Service {
     private func lookAlone() async {
         let start = Self.now
         let isWatched = self.state.withLockedValue { start < $0.watchedUntil }
-        var (counted, pools, packed) = (CountedTraffic(), [PoolReport](), [[UInt8]]())
+        var (counted, pools, packed) = (CounterSampleBuilder(), [PoolReport](), [[UInt8]]())
         var report = await self.proxy.report(isWhole: isWatched) { some in
             counted.add(some)
             if isWatched { pools += some } else { packed.append(Self.pack(NodeReport(pools: some))) }

@@ -3,7 +3,7 @@ import NIOConcurrencyHelpers
 import Statistics
 
 /// Caches the other members' statistics, so they are queried about once a second however many clients watch.
-final class Replies: Sendable {
+final class MemberStatisticsCache: Sendable {
     /// The members' reports, and which members did not send any.
     struct Round: Sendable {
         var reports: [(member: String, report: NodeReport)] = []
@@ -18,7 +18,7 @@ final class Replies: Sendable {
 
     /// Queries all other members, unless a recent result is cached.
     func all(by cluster: ClusterService) async -> Round {
-        let now = Observer.now
+        let now = StatisticsSampler.now
         let round = self.last.withLockedValue { last in
             if let last, now - last.time < Self.ageMax { return last.round }
             let round = Task { await Self.ask(nil, by: cluster) }
@@ -30,7 +30,7 @@ final class Replies: Sendable {
 
     /// Queries the named members, or all if `names` is nil.
     static func ask(_ names: Set<String>?, by cluster: ClusterService) async -> Round {
-        let question = Packer.bytes(MemberQuestion(.numbers))
+        let question = Packer.bytes(StatisticsQuery(.numbers))
         var round = Round()
         for reply in await cluster.inquire(question, of: names) {
             switch reply.outcome {

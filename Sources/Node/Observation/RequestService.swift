@@ -6,8 +6,8 @@ import ServiceLifecycle
 import Statistics
 
 /// Maintains the recent top lists and the watches of `apus tail`, and aggregates them across members.
-final class RequestService: Service {
-    private static let topics = (requests: MemberQuestions.Topic("requests"), top: MemberQuestions.Topic("top"))
+final class RequestInspectionService: Service {
+    private static let topics = (requests: MemberRPC.Topic("requests"), top: MemberRPC.Topic("top"))
     /// The interval for collecting counts from the event loops.
     private static let interval = Duration.seconds(2)
     /// A watch ends if it is not polled for this long.
@@ -17,11 +17,11 @@ final class RequestService: Service {
     private static let toldMax = 100
 
     private let proxy: ProxyServer
-    private let questions: MemberQuestions
-    private let minutes = NIOLockedValueBox(TopMinutes())
+    private let questions: MemberRPC
+    private let minutes = NIOLockedValueBox(TopTrafficHistory())
     private let watches = NIOLockedValueBox<[RequestFilter: (watch: RequestWatch, asked: ContinuousClock.Instant)]>([:])
 
-    init(of proxy: ProxyServer, questions: MemberQuestions) {
+    init(of proxy: ProxyServer, questions: MemberRPC) {
         (self.proxy, self.questions) = (proxy, questions)
         questions.answer(Self.topics.requests) { (filter: RequestFilter) in self.own(filter) }
         questions.answer(Self.topics.top) { (_: NoContent) in self.minutes.withLockedValue { $0 }.keeping(Self.toldMax)
@@ -62,7 +62,7 @@ final class RequestService: Service {
     }
 }
 
-extension RequestService: RequestDesk {
+extension RequestInspectionService: RequestInspector {
     func requests(_ filter: RequestFilter) async -> RequestSample {
         let own = self.own(filter)
         guard !own.isRefused else { return own }
@@ -78,7 +78,7 @@ extension RequestService: RequestDesk {
 
     func top(most: Int) async -> TopReport {
         await self.readCounts()
-        let others = await self.questions.ask(Self.topics.top, NoContent(), for: TopMinutes.self)
+        let others = await self.questions.ask(Self.topics.top, NoContent(), for: TopTrafficHistory.self)
         let all = others.values.reduce(into: self.minutes.withLockedValue { $0 }) { $0.add($1) }
         return TopReport(all, missing: self.questions.missing(among: others.keys), most: most)
     }

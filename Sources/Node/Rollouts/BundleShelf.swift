@@ -9,8 +9,8 @@ import Statistics
 ///
 /// A node serves partial bundles, at up to 32 MiB per second. A large bundle thus spreads along the ``BundleTree``
 /// without starving gossip, which shares the event loop.
-final class BundleShelf: Sendable {
-    private static let topic = MemberQuestions.Topic("bundle", isPatient: true)
+final class BundleCache: Sendable {
+    private static let topic = MemberRPC.Topic("bundle", isPatient: true)
     private static let partSize = 256 << 10
     /// The maximum number of cached bundles, and their lifetime after the last use.
     private static let limits = (count: 4, time: Duration.seconds(30))
@@ -19,7 +19,7 @@ final class BundleShelf: Sendable {
     /// How long to wait for progress from one member before trying the next.
     private static let sourcePatience = Duration.seconds(5)
 
-    private struct Part: Packable, Sendable {
+    private struct Chunk: Packable, Sendable {
         var hash = ""
         var offset = 0
         var bytes: [UInt8] = []
@@ -34,7 +34,7 @@ final class BundleShelf: Sendable {
         }
     }
 
-    private struct Held {
+    private struct CachedBundle {
         var bytes: [UInt8] = []
         var isWhole = false
         var isStored = false
@@ -44,24 +44,24 @@ final class BundleShelf: Sendable {
 
         var isNeeded: Bool {
             self.isStored
-                ? self.given.map { .now - $0 < BundleShelf.storedTime } ?? false
-                : .now - self.used < BundleShelf.limits.time
+                ? self.given.map { .now - $0 < BundleCache.storedTime } ?? false
+                : .now - self.used < BundleCache.limits.time
         }
     }
 
     private struct State {
-        var held: [String: Held] = [:]
-        var allowance = EventAllowance(burst: 16, perSecond: 128)
+        var held: [String: CachedBundle] = [:]
+        var allowance = EventRateLimiter(burst: 16, perSecond: 128)
         var isReading = false
     }
 
     private let store: RolloutStore?
-    private let questions: MemberQuestions
+    private let questions: MemberRPC
     private let state = NIOLockedValueBox(State())
 
-    init(store: RolloutStore?, questions: MemberQuestions) {
+    init(store: RolloutStore?, questions: MemberRPC) {
         (self.store, self.questions) = (store, questions)
-        questions.answer(Self.topic) { (asked: Part) in self.part(asked) }
+        questions.answer(Self.topic) { (asked: Chunk) in self.part(asked) }
     }
 
     /// Evicts idle bundles, except those in `hashes` that are not on disk.
@@ -80,7 +80,7 @@ final class BundleShelf: Sendable {
     }
 
     /// Appends a chunk to a bundle, ignoring bytes that were already received.
-    func add(_ bytes: [UInt8], at offset: Int, of hash: String) throws(RolloutRefusal) {
+    func add(_ bytes: [UInt8], at offset: Int, of hash: String) throws(RolloutCommandError) {
         let refusal = self.state.withLockedValue { state -> String? in
             if state.held[hash] == nil, state.held.count >= Self.limits.count {
                 guard let oldest = state.held.filter(\.value.isWhole).min(by: { $0.value.used < $1.value.used }) else {
@@ -88,7 +88,7 @@ final class BundleShelf: Sendable {
                 }
                 state.held[oldest.key] = nil
             }
-            var held = state.held.removeValue(forKey: hash) ?? Held()
+            var held = state.held.removeValue(forKey: hash) ?? CachedBundle()
             defer { state.held[hash] = held }
             held.used = .now
             guard offset >= 0, offset <= held.bytes.count else { return "a chunk of the upload is missing; try again" }
@@ -96,7 +96,7 @@ final class BundleShelf: Sendable {
             if !held.isWhole { held.bytes += bytes.dropFirst(held.bytes.count - offset) }
             return nil
         }
-        if let refusal { throw RolloutRefusal(refusal) }
+        if let refusal { throw RolloutCommandError(refusal) }
     }
 
     /// Returns a bundle from memory or disk, discarding data that does not match the hash.
@@ -115,7 +115,7 @@ final class BundleShelf: Sendable {
         self.state.withLockedValue { [bytes] state in
             let given = state.held[hash]?.given
             if bytes != nil || isComplete {
-                state.held[hash] = bytes.map { Held(bytes: $0, isWhole: true, given: given) }
+                state.held[hash] = bytes.map { CachedBundle(bytes: $0, isWhole: true, given: given) }
             }
         }
         return bytes
@@ -132,8 +132,8 @@ final class BundleShelf: Sendable {
         var (other, pause) = (self.questions.others.randomElement(), Duration.zero)
         while .now - progress < patience, !Task.isCancelled {
             let offset = self.state.withLockedValue { $0.held[hash]?.bytes.count } ?? 0
-            let (name, asked) = (sources.first ?? other ?? "", Part(hash: hash, offset: offset))
-            let part = await self.questions.ask(Self.topic, asked, of: [name], for: Part.self)[name]
+            let (name, asked) = (sources.first ?? other ?? "", Chunk(hash: hash, offset: offset))
+            let part = await self.questions.ask(Self.topic, asked, of: [name], for: Chunk.self)[name]
             if let part, !part.bytes.isEmpty || part.isLast, (try? self.add(part.bytes, at: offset, of: hash)) != nil {
                 guard part.isLast else {
                     (progress, since, pause) = (.now, .now, .zero)
@@ -152,19 +152,19 @@ final class BundleShelf: Sendable {
     /// Handles a member's chunk request.
     ///
     /// The chunk is empty if this node lacks the data or is rate-limited.
-    private func part(_ asked: Part) -> Part {
-        let (part, mayRead) = self.state.withLockedValue { state -> (Part, Bool) in
+    private func part(_ asked: Chunk) -> Chunk {
+        let (part, mayRead) = self.state.withLockedValue { state -> (Chunk, Bool) in
             guard let held = state.held[asked.hash] else {
                 defer { state.isReading = true }
-                return (Part(), !state.isReading)
+                return (Chunk(), !state.isReading)
             }
-            guard held.bytes.count > asked.offset || held.isWhole, state.allowance.allow(at: Observer.now) else {
-                return (Part(), false)
+            guard held.bytes.count > asked.offset || held.isWhole, state.allowance.allow(at: StatisticsSampler.now) else {
+                return (Chunk(), false)
             }
             state.held[asked.hash]?.used = .now
             state.held[asked.hash]?.given = .now
             let bytes = Array(held.bytes.dropFirst(asked.offset).prefix(Self.partSize))
-            return (Part(bytes: bytes, isLast: held.isWhole && asked.offset >= held.bytes.count - bytes.count), false)
+            return (Chunk(bytes: bytes, isLast: held.isWhole && asked.offset >= held.bytes.count - bytes.count), false)
         }
         if mayRead {
             Task {

@@ -8,7 +8,7 @@ import NIOPosix
 import Systemd
 
 /// Validates a shared configuration on a running node's host, including its files, ports and DNS names.
-struct HostCheck: Sendable {
+struct RolloutValidator: Sendable {
     let load: SharedConfiguration.Load
     let inherited: [InheritedSocket]
     let lookup: any NameLookup
@@ -16,16 +16,16 @@ struct HostCheck: Sendable {
     /// Returns the errors in a shared fragment, one per line.
     ///
     /// `current` is the active configuration, and `instances` is the highest instance number on this host.
-    func errors(of part: SharedPart, beside present: Configuration, instances: Int) async -> [String] {
+    func errors(of part: SharedFragment, beside present: Configuration, instances: Int) async -> [String] {
         let configuration: Configuration
         do {
             configuration = try await NIOThreadPool.singleton.runIfActive {
                 try self.load(part, self.host(present, instances))
             }
         } catch {
-            return (error as? BadConfiguration)?.lines ?? ["error: \(error)"]
+            return (error as? InvalidConfigurationError)?.lines ?? ["error: \(error)"]
         }
-        var errors = Reload.fixedKeys(from: present, to: configuration.using(self.inherited)).map {
+        var errors = ConfigurationReloader.fixedKeys(from: present, to: configuration.using(self.inherited)).map {
             "error: \($0): changed in the host's local file since startup; restart the node first"
         }
         for listener in configuration.listeners
@@ -45,7 +45,7 @@ struct HostCheck: Sendable {
 
     // MARK: Ports
 
-    private func host(_ present: Configuration, _ instances: Int) -> SharedHost {
+    private func host(_ present: Configuration, _ instances: Int) -> HostInfo {
         var sockets: [String: [Endpoint]] = [:]
         for socket in self.inherited {
             if let address = ListeningSocket.boundAddress(of: socket.descriptor) {
@@ -58,7 +58,7 @@ struct HostCheck: Sendable {
             + present.adminAccess.otherAddresses.map(Optional.some)
         let own = (1...instances).flatMap { instance in moving.map { $0?.forInstance(instance) } }
         let taken = Set((own + [present.health?.address] + present.listeners.map(\.address)).compactMap { $0?.port })
-        return SharedHost(instances: instances, sockets: sockets) { address, use in
+        return HostInfo(instances: instances, sockets: sockets) { address, use in
             guard use != .systemd, let port = address.port, port != 0, !taken.contains(port) else { return nil }
             return Self.obstacle(at: address, isDatagram: use == .udp).map { FileProblem($0) }
         }
@@ -89,7 +89,7 @@ struct HostCheck: Sendable {
     /// Reports inaccessible directories.
     ///
     /// At startup these are only warnings, since a disk may be mounted later.
-    private static func closedFolders(_ folders: Set<String>, in part: SharedPart) async -> [String] {
+    private static func closedFolders(_ folders: Set<String>, in part: SharedFragment) async -> [String] {
         var errors: [String] = []
         for folder in folders.sorted() {
             let problems = try? await NIOThreadPool.singleton.runIfActive {
@@ -112,7 +112,7 @@ struct HostCheck: Sendable {
         )
     }
 
-    private func unknownNames(_ names: Set<String>, in part: SharedPart) async -> [String] {
+    private func unknownNames(_ names: Set<String>, in part: SharedFragment) async -> [String] {
         let found = await withTaskGroup(of: (name: String, reason: String?).self) { group in
             for name in names.sorted().prefix(1_024) {
                 group.addTask {
@@ -136,13 +136,13 @@ struct HostCheck: Sendable {
     }
 
     /// Returns `FILE:LINE: ` for the first line containing a string, or just the main file if there is none.
-    private static func place(of text: String, in part: SharedPart) async -> String {
+    private static func place(of text: String, in part: SharedFragment) async -> String {
         let found = try? await NIOThreadPool.singleton.runIfActive { () -> String? in
             for name in [part.name] + part.places.keys.filter({ $0.hasSuffix("ml") }).sorted() {
                 guard let path = part.places[name],
-                    let file = try? NamedFile(path: path, sizeMax: Configuration.fileSizeLimit)
+                    let file = try? FileContents(path: path, sizeMax: Configuration.fileSizeLimit)
                 else { continue }
-                let lines = Document.text(of: file.bytes).split(separator: "\n", omittingEmptySubsequences: false)
+                let lines = YAMLDocument.text(of: file.bytes).split(separator: "\n", omittingEmptySubsequences: false)
                 if let index = lines.firstIndex(where: { $0.prefix { $0 != "#" }.contains(text) }) {
                     return "\(name):\(index + 1): "
                 }

@@ -5,10 +5,10 @@ import Statistics
 extension NodeCondition {
     /// The names of the error reasons attributed to the node or a backend.
     private static let failures = Set(
-        AnswerReason.allCases.filter { $0.status >= 500 || $0.isBackendFailure }.map { "\($0.name)" }
+        LocalResponseReason.allCases.filter { $0.status >= 500 || $0.isBackendFailure }.map { "\($0.name)" }
     )
     private static let refusals = Set(
-        AnswerReason.allCases.filter { $0.status / 100 == 4 && $0 != .banned }.map { "\($0.name)" }
+        LocalResponseReason.allCases.filter { $0.status / 100 == 4 && $0 != .banned }.map { "\($0.name)" }
     )
 
     /// Derives the condition from the data plane's counters since startup.
@@ -24,7 +24,7 @@ extension NodeCondition {
             own.reasons.merge(reasons, uniquingKeysWith: +)
             for (bound, count) in zip(pool.duration.bounds + [.infinity], pool.duration.counts) {
                 own.durations[
-                    Tally.bounds.firstIndex { Double($0) >= (bound * 1e6).rounded() } ?? Tally.bounds.count
+                    TrafficStats.bounds.firstIndex { Double($0) >= (bound * 1e6).rounded() } ?? TrafficStats.bounds.count
                 ] += count
             }
             self.outcomes = self.outcomes + own
@@ -43,8 +43,8 @@ extension NodeCondition {
         }
     }
 
-    private static func outcomes(byStatus counts: [String: Int]) -> Outcomes {
-        var outcomes = Outcomes()
+    private static func outcomes(byStatus counts: [String: Int]) -> RequestOutcomes {
+        var outcomes = RequestOutcomes()
         for (status, count) in counts {
             outcomes.requests += count
             if status.hasPrefix("5") { outcomes.failures += count }

@@ -9,39 +9,39 @@ import Proxy
 import Rollouts
 
 /// Carries out rollouts on this node: validates revisions, serves the one assigned to its host, and reports its status.
-final class RolloutHost: Sendable {
+final class RolloutAgent: Sendable {
     /// The sampling interval between rollouts, and the number of samples kept as the baseline.
     private static let usual = (interval: Duration.seconds(5), count: 60)
     /// The delay before retrying a revision that failed to apply.
     private static let retryTime = Duration.seconds(10)
 
     /// State used only by the ``run(_:)`` task.
-    private struct Work {
-        var written: RolloutBook?
-        var failed: (edition: Edition?, time: ContinuousClock.Instant)?
-        var former: SharedConfiguration.Choice?
+    private struct WorkerState {
+        var written: RolloutHistory?
+        var failed: (edition: Revision?, time: ContinuousClock.Instant)?
+        var former: SharedConfiguration.Selection?
         /// The files unpacked to validate a rollout, kept until they are served.
-        var checked: (id: UInt64, edition: Edition, part: SharedPart)?
+        var checked: (id: UInt64, edition: Revision, part: SharedFragment)?
     }
 
     let name: String
-    let shelf: BundleShelf
+    let shelf: BundleCache
     private let store: RolloutStore?
-    private let parts: NodeParts
-    private let questions: MemberQuestions
+    private let parts: NodeComponents
+    private let questions: MemberRPC
     private let instance: Int
     private let logger: Logger
-    private let state: NIOLockedValueBox<(standing: Standing, counts: [NodeCondition], isCaughtUp: Bool)>
+    private let state: NIOLockedValueBox<(standing: RolloutNodeStatus, counts: [NodeCondition], isCaughtUp: Bool)>
     private let news = AsyncStream<Void>.makeStream(bufferingPolicy: .bufferingNewest(1))
 
-    init(_ part: Node.ClusterPart, _ parts: NodeParts) {
+    init(_ part: Node.ClusterContext, _ parts: NodeComponents) {
         (self.parts, self.questions, self.instance, self.logger) = (
             parts, part.questions, part.instance ?? 1, part.logger
         )
         self.store = parts.configuration == nil ? nil : RolloutStore(of: part.configuration, node: part.name)
-        self.shelf = BundleShelf(store: self.store, questions: part.questions)
+        self.shelf = BundleCache(store: self.store, questions: part.questions)
         let facts = Node.facts(part)
-        var standing = Standing()
+        var standing = RolloutNodeStatus()
         (standing.host, standing.zone, standing.life) = (facts.host, facts.zone, .random(in: 1 ... .max))
         (standing.takesPart, standing.serves) = (
             self.store != nil, parts.configuration?.choice.withLockedValue { $0.edition }
@@ -52,7 +52,7 @@ final class RolloutHost: Sendable {
 
     var takesPart: Bool { self.store != nil }
 
-    var standing: Standing {
+    var standing: RolloutNodeStatus {
         var standing = self.state.withLockedValue { $0.standing }
         guard self.takesPart else { return standing }
         (standing.isReady, standing.listens) = (
@@ -74,10 +74,10 @@ final class RolloutHost: Sendable {
     /// Runs until cancelled.
     ///
     /// `machine` returns the current rollout state.
-    func run(_ machine: @escaping @Sendable () -> RolloutMachine) async {
+    func run(_ machine: @escaping @Sendable () -> RolloutStateMachine) async {
         await withDiscardingTaskGroup { group in
             group.addTask {
-                var work = Work(written: self.parts.configuration?.book)
+                var work = WorkerState(written: self.parts.configuration?.book)
                 for await _ in self.news.stream where self.takesPart && !self.parts.readiness.isEnding {
                     await self.follow(machine, &work)
                 }
@@ -113,7 +113,7 @@ final class RolloutHost: Sendable {
 
     // MARK: Reconciliation
 
-    private func follow(_ machine: () -> RolloutMachine, _ work: inout Work) async {
+    private func follow(_ machine: () -> RolloutStateMachine, _ work: inout WorkerState) async {
         let (known, present) = (machine(), self.state.withLockedValue { $0 })
         if known.book != work.written, let store = self.store {
             let written: Void? = try? await NIOThreadPool.singleton.runIfActive {
@@ -137,10 +137,10 @@ final class RolloutHost: Sendable {
     }
 
     private static func shortened(_ errors: [String]) -> [String] {
-        errors.prefix(20).map { PlainText.of($0, bytesMax: 600) }
+        errors.prefix(20).map { TextSanitizer.of($0, bytesMax: 600) }
     }
 
-    private func tellReadiness(wanted: Edition?) {
+    private func tellReadiness(wanted: Revision?) {
         let (standing, isCaughtUp) = (self.standing, self.state.withLockedValue { $0.isCaughtUp })
         guard isCaughtUp else { return }
         let served =
@@ -156,27 +156,27 @@ final class RolloutHost: Sendable {
         let (hosts, able, own) = (Set(rollout.hosts), self.questions.others, self.questions.ownName)
         let takers = self.questions.living.filter { hosts.contains($0.facts.host) }.map(\.identity.name)
         let origin = (able + [own]).first { $0 == rollout.origin }
-        return BundleTree.sources(for: own, origin: origin, takers: takers.filter(able.contains))
+        return BundleDistributionTree.sources(for: own, origin: origin, takers: takers.filter(able.contains))
     }
 
-    private func part(_ edition: Edition, of rollout: Rollout?) async throws(BadConfiguration) -> SharedPart {
+    private func part(_ edition: Revision, of rollout: Rollout?) async throws(InvalidConfigurationError) -> SharedFragment {
         guard let store = self.store,
             let packed = await self.shelf.find(edition.hash, from: self.sources(of: rollout), patience: .seconds(30))
         else {
-            throw BadConfiguration(["error: no member provided the files of revision \(edition.number)"])
+            throw InvalidConfigurationError(["error: no member provided the files of revision \(edition.number)"])
         }
         do {
             let part = try await NIOThreadPool.singleton.runIfActive { try store.unpack(packed, hash: edition.hash) }
             self.shelf.noteStored(edition.hash)
             return part
         } catch {
-            throw error as? BadConfiguration ?? BadConfiguration(["error: \(error)"])
+            throw error as? InvalidConfigurationError ?? InvalidConfigurationError(["error: \(error)"])
         }
     }
 
-    private func check(_ rollout: Rollout, _ work: inout Work) async -> [String] {
+    private func check(_ rollout: Rollout, _ work: inout WorkerState) async -> [String] {
         let siblings = self.questions.living.filter { $0.facts.host == self.name }.map { Int($0.facts.instance) }
-        do throws(BadConfiguration) {
+        do throws(InvalidConfigurationError) {
             let part = try await self.part(rollout.edition, of: rollout)
             work.checked = (rollout.id, rollout.edition, part)
             let instances = (siblings + [self.instance]).max() ?? 1
@@ -190,10 +190,10 @@ final class RolloutHost: Sendable {
     }
 
     /// Switches the node to a revision, and returns the errors if that fails.
-    private func serve(_ edition: Edition?, of rollout: Rollout?, _ work: inout Work) async -> [String] {
+    private func serve(_ edition: Revision?, of rollout: Rollout?, _ work: inout WorkerState) async -> [String] {
         guard let configuration = self.parts.configuration else { return [] }
-        var next = SharedConfiguration.Choice(edition: edition)
-        do throws(BadConfiguration) {
+        var next = SharedConfiguration.Selection(edition: edition)
+        do throws(InvalidConfigurationError) {
             if let checked = work.checked.take(), checked.id == rollout?.id, checked.edition == edition {
                 next.part = checked.part
             } else if let edition {

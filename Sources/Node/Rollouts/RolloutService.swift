@@ -12,16 +12,16 @@ import Statistics
 ///
 /// A node whose host does not use rollouts relays them without storing anything.
 final class RolloutService: Service {
-    private static let topic = MemberQuestions.Topic("rollouts")
+    private static let topic = MemberRPC.Topic("rollouts")
     /// The sync intervals during a rollout and between rollouts.
     private static let intervals = (running: Duration.milliseconds(500), settled: Duration.seconds(5))
 
     /// The payload of both requests and responses.
     private struct Message: Packable, Sendable {
-        var book = RolloutBook()
+        var book = RolloutHistory()
         /// The sender's name, if it is the leader.
         var leader: String?
-        var standing: Standing?
+        var standing: RolloutNodeStatus?
 
         mutating func pack(_ packer: inout Packer) {
             self.book.pack(&packer)
@@ -30,18 +30,18 @@ final class RolloutService: Service {
         }
     }
 
-    private let host: RolloutHost
-    private let questions: MemberQuestions
+    private let host: RolloutAgent
+    private let questions: MemberRPC
     private let logger: Logger
-    private let machine: NIOLockedValueBox<RolloutMachine>
+    private let machine: NIOLockedValueBox<RolloutStateMachine>
     private let lastReport = NIOLockedValueBox<(time: ContinuousClock.Instant, report: RolloutsDocument)?>(nil)
-    private let commands = SingleFile()
+    private let commands = AsyncSerialQueue()
 
-    private static var now: UInt64 { Observer.now.nanoseconds / 1_000_000 }
+    private static var now: UInt64 { StatisticsSampler.now.nanoseconds / 1_000_000 }
 
-    init(_ host: RolloutHost, book: RolloutBook, questions: MemberQuestions, logger: Logger) {
+    init(_ host: RolloutAgent, book: RolloutHistory, questions: MemberRPC, logger: Logger) {
         (self.host, self.questions, self.logger) = (host, questions, logger)
-        self.machine = NIOLockedValueBox(RolloutMachine(host: host.name, book: book, now: Self.now))
+        self.machine = NIOLockedValueBox(RolloutStateMachine(host: host.name, book: book, now: Self.now))
         questions.answer(Self.topic) { (message: Message) in
             let isLeading = message.leader.map { $0 < questions.ownName } ?? false
             self.change { $0.hear(message.book, isLeading: isLeading, now: Self.now) }
@@ -49,16 +49,16 @@ final class RolloutService: Service {
         }
     }
 
-    private var book: RolloutBook { self.machine.withLockedValue { $0.book } }
+    private var book: RolloutHistory { self.machine.withLockedValue { $0.book } }
 
-    private var standing: Standing {
+    private var standing: RolloutNodeStatus {
         var standing = self.host.standing
         standing.progress = self.machine.withLockedValue { $0.progress }
         return standing
     }
 
     /// Mutates the state machine, and wakes the agent if the current rollout changed.
-    private func change(_ change: (inout RolloutMachine) -> Void) {
+    private func change(_ change: (inout RolloutStateMachine) -> Void) {
         let (before, after) = self.machine.withLockedValue { machine in
             let before = machine.book.current
             change(&machine)
@@ -138,7 +138,7 @@ final class RolloutService: Service {
     /// Exchanges histories with the named members, or all.
     ///
     /// Returns their statuses and this node's.
-    private func ask(_ names: [String]?, leader: String? = nil) async -> [String: Standing] {
+    private func ask(_ names: [String]?, leader: String? = nil) async -> [String: RolloutNodeStatus] {
         let answers = await self.questions.ask(
             Self.topic,
             Message(book: self.book, leader: leader),
@@ -162,7 +162,7 @@ final class RolloutService: Service {
     }
 }
 
-extension RolloutService: RolloutDesk {
+extension RolloutService: RolloutAdmin {
     func report() async -> RolloutsDocument {
         let (standings, able) = (await self.ask(nil), Set(self.questions.others))
         let all =
@@ -186,40 +186,40 @@ extension RolloutService: RolloutDesk {
         return report
     }
 
-    func receive(_ part: [UInt8], at offset: Int, of hash: String) throws(RolloutRefusal) {
+    func receive(_ part: [UInt8], at offset: Int, of hash: String) throws(RolloutCommandError) {
         try self.host.shelf.add(part, at: offset, of: hash)
     }
 
-    func bundle(_ number: Int?) async throws(RolloutRefusal) -> [UInt8] {
+    func bundle(_ number: Int?) async throws(RolloutCommandError) -> [UInt8] {
         if self.book.current == nil { _ = await self.ask(nil) }
         guard let edition = number.map(self.book.edition) ?? self.book.settled else {
-            throw RolloutRefusal(
+            throw RolloutCommandError(
                 number.map { "no rollout has the number \($0); see apus rollout list" }
                     ?? "no shared configuration is served"
             )
         }
         guard let bytes = await self.host.shelf.find(edition.hash, from: [], patience: .seconds(3)) else {
-            throw RolloutRefusal("no live member has the files of revision \(edition.number)")
+            throw RolloutCommandError("no live member has the files of revision \(edition.number)")
         }
         return bytes
     }
 
-    func begin(_ subject: RolloutSubject, _ wish: Rollout.Wish) async throws(RolloutRefusal) -> UInt64 {
-        let outcome = await self.commands.run { () -> Result<UInt64, RolloutRefusal> in
-            do throws(RolloutRefusal) { return .success(try await self.beginAlone(subject, wish)) } catch {
+    func begin(_ subject: RolloutTarget, _ wish: Rollout.Options) async throws(RolloutCommandError) -> UInt64 {
+        let outcome = await self.commands.run { () -> Result<UInt64, RolloutCommandError> in
+            do throws(RolloutCommandError) { return .success(try await self.beginAlone(subject, wish)) } catch {
                 return .failure(error)
             }
         }
-        return try (outcome ?? .failure(RolloutRefusal("too many commands are waiting"))).get()
+        return try (outcome ?? .failure(RolloutCommandError("too many commands are waiting"))).get()
     }
 
-    private func beginAlone(_ subject: RolloutSubject, _ wish: Rollout.Wish) async throws(RolloutRefusal) -> UInt64 {
+    private func beginAlone(_ subject: RolloutTarget, _ wish: Rollout.Options) async throws(RolloutCommandError) -> UInt64 {
         let standings = await self.ask(nil)
         var draft = Rollout()
         switch subject {
         case .bundle(let hash):
             guard await self.host.shelf.own(hash) != nil else {
-                throw RolloutRefusal("the upload is incomplete; try again")
+                throw RolloutCommandError("the upload is incomplete; try again")
             }
             draft.edition.hash = hash
         case .earlier(let number):
@@ -227,7 +227,7 @@ extension RolloutService: RolloutDesk {
             if number == nil { self.change { isEnded = $0.takeBack(by: wish.by, clock: WallClock.milliseconds) } }
             if isEnded { return await self.announce() }
             guard let wanted = number ?? self.book.previous?.number else {
-                throw RolloutRefusal("there is no earlier revision to roll back to")
+                throw RolloutCommandError("there is no earlier revision to roll back to")
             }
             draft.edition.hash = ConfigurationBundle.hash(of: try await self.bundle(wanted))
             draft.wish.note = "back to \(wanted)"
@@ -235,7 +235,7 @@ extension RolloutService: RolloutDesk {
         // A rollback must work during an outage. An unresponsive node catches up afterwards.
         let silent = self.questions.others.filter { standings[$0] == nil }
         if case .bundle = subject, !silent.isEmpty {
-            throw RolloutRefusal(
+            throw RolloutCommandError(
                 "\(silent.joined(separator: ", ")) did not respond and may be starting or failing; try again"
             )
         }
@@ -244,11 +244,11 @@ extension RolloutService: RolloutDesk {
         (draft.wish.note, draft.times.began) = (note, WallClock.milliseconds)
         var refusal: String?
         self.change { machine in
-            do throws(RolloutMachine.Refusal) { try machine.begin(draft, standings, now: Self.now) } catch {
+            do throws(RolloutStateMachine.Refusal) { try machine.begin(draft, standings, now: Self.now) } catch {
                 refusal = error.text
             }
         }
-        if let refusal { throw RolloutRefusal(refusal) }
+        if let refusal { throw RolloutCommandError(refusal) }
         _ = await self.announce()
         return draft.id
     }

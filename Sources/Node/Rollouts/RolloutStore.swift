@@ -17,30 +17,30 @@ struct RolloutStore: Sendable {
     init?(of configuration: Configuration, node name: String) {
         guard let settings = configuration.rollouts else { return nil }
         (self.path, self.settings) = (
-            "\(configuration.node.stateDirectory)/rollouts-\(PercentText.encode(name))", settings
+            "\(configuration.node.stateDirectory)/rollouts-\(PercentEncoding.encode(name))", settings
         )
     }
 
     /// Reads the history, which is empty if the file is missing.
     ///
     /// A corrupt file is moved aside, since other members have a copy.
-    func readBook() -> RolloutBook {
-        guard let bytes = try? NamedFile(path: "\(self.path)/book", sizeMax: 16 << 20, isRegular: true).bytes else {
-            return RolloutBook()
+    func readBook() -> RolloutHistory {
+        guard let bytes = try? FileContents(path: "\(self.path)/book", sizeMax: 16 << 20, isRegular: true).bytes else {
+            return RolloutHistory()
         }
         let book =
             bytes.starts(with: Self.firstLine)
-            ? Packer.value(RolloutBook.self, in: Array(bytes.dropFirst(Self.firstLine.count))) : nil
-        if book == nil { FileBytes.move("\(self.path)/book", to: "\(self.path)/book.damaged") }
-        return book ?? RolloutBook()
+            ? Packer.value(RolloutHistory.self, in: Array(bytes.dropFirst(Self.firstLine.count))) : nil
+        if book == nil { FileOperations.move("\(self.path)/book", to: "\(self.path)/book.damaged") }
+        return book ?? RolloutHistory()
     }
 
     /// Writes the history, and deletes bundles that are neither in it nor being served.
-    func write(_ book: RolloutBook, serving edition: Edition?) throws(BadConfiguration) {
+    func write(_ book: RolloutHistory, serving edition: Revision?) throws(InvalidConfigurationError) {
         try self.write("book", Self.firstLine + Packer.bytes(book))
         let unpacked = Set([edition, book.current?.edition, book.current?.base].compactMap { $0?.hash })
         let kept = book.hashes.union(unpacked)
-        for name in FileBytes.names(in: self.path) where !name.hasPrefix("book") && !name.hasPrefix(".") {
+        for name in FileOperations.names(in: self.path) where !name.hasPrefix("book") && !name.hasPrefix(".") {
             let hash = String(name.prefix { $0 != "." })
             if !(name == hash ? kept : unpacked).contains(hash) { unlink("\(self.path)/\(name)") }
         }
@@ -49,7 +49,7 @@ struct RolloutStore: Sendable {
     /// Reads a bundle, or returns nil if it is missing or corrupt.
     func readBundle(_ hash: String) -> [UInt8]? {
         guard hash.allSatisfy(\.isHexDigit) else { return nil }
-        let file = try? NamedFile(
+        let file = try? FileContents(
             path: "\(self.path)/\(hash)",
             sizeMax: ConfigurationBundle.packedSizeMax,
             isRegular: true
@@ -60,30 +60,30 @@ struct RolloutStore: Sendable {
     /// Stores a verified bundle and unpacks its files.
     ///
     /// File names in the bundle cannot choose the destination directory.
-    func unpack(_ packed: [UInt8], hash: String) throws(BadConfiguration) -> SharedPart {
+    func unpack(_ packed: [UInt8], hash: String) throws(InvalidConfigurationError) -> SharedFragment {
         guard let bundle = Packer.value(ConfigurationBundle.self, in: packed), let first = bundle.files.first,
             bundle.files.count <= ConfigurationBundle.limits.files
-        else { throw BadConfiguration(["error: the bundle is corrupt or from a newer release"]) }
+        else { throw InvalidConfigurationError(["error: the bundle is corrupt or from a newer release"]) }
         try self.write(hash, packed, unlessThere: true)
         var places: [String: String] = [:]
         for (index, file) in bundle.files.enumerated() {
             // Keep the extension, which determines the format of an error page.
             let name =
-                "\(hash).\(index).\(PercentText.encode(String(file.path.suffix(20).reversed().prefix { $0 != "/" }.reversed())).suffix(100))"
+                "\(hash).\(index).\(PercentEncoding.encode(String(file.path.suffix(20).reversed().prefix { $0 != "/" }.reversed())).suffix(100))"
             try self.write(name, file.bytes, unlessThere: true)
             places[file.path] = "\(self.path)/\(name)"
         }
-        return SharedPart(name: first.path, places: places, matches: bundle.matches, folder: self.settings.folder)
+        return SharedFragment(name: first.path, places: places, matches: bundle.matches, folder: self.settings.folder)
     }
 
-    private func write(_ name: String, _ bytes: [UInt8], unlessThere: Bool = false) throws(BadConfiguration) {
+    private func write(_ name: String, _ bytes: [UInt8], unlessThere: Bool = false) throws(InvalidConfigurationError) {
         let path = "\(self.path)/\(name)"
-        if unlessThere, (try? NamedFile(path: path, sizeMax: bytes.count, isRegular: true))?.bytes == bytes { return }
+        if unlessThere, (try? FileContents(path: path, sizeMax: bytes.count, isRegular: true))?.bytes == bytes { return }
         mkdir(self.path, 0o700)
-        do throws(FileBytes.Failure) {
-            try FileBytes.replace(path, with: bytes, isPrivate: true)
+        do throws(FileOperations.Failure) {
+            try FileOperations.replace(path, with: bytes, isPrivate: true)
         } catch {
-            throw BadConfiguration([
+            throw InvalidConfigurationError([
                 "error: cannot write to \(self.path): \(error.text); check node.state_directory and its disk"
             ])
         }

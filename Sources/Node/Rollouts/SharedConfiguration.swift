@@ -7,13 +7,13 @@ package final class SharedConfiguration: Sendable {
     /// Loads the host's file together with a shared fragment.
     ///
     /// Blocks.
-    package typealias Load = @Sendable (SharedPart?, SharedHost) throws(BadConfiguration) -> Configuration
+    package typealias Load = @Sendable (SharedFragment?, HostInfo) throws(InvalidConfigurationError) -> Configuration
 
     /// The shared revision selected on this host.
-    struct Choice: Sendable {
+    struct Selection: Sendable {
         /// Nil if only the local file is served.
-        var edition: Edition?
-        var part: SharedPart?
+        var edition: Revision?
+        var part: SharedFragment?
         /// The configuration as last served, so that a rollback works even if the local file has changed since.
         var former: Configuration?
     }
@@ -22,9 +22,9 @@ package final class SharedConfiguration: Sendable {
     package let first: Configuration
     /// The errors that prevented restoring the previously served revision, if any.
     package let errors: [String]
-    let book: RolloutBook
+    let book: RolloutHistory
     let load: Load
-    let choice: NIOLockedValueBox<Choice>
+    let choice: NIOLockedValueBox<Selection>
 
     /// Restores the revision that the node served before it restarted.
     ///
@@ -36,16 +36,16 @@ package final class SharedConfiguration: Sendable {
     ///   - load: Reads that file again.
     package init(_ own: Configuration, instance: Int?, load: @escaping Load) {
         let store = RolloutStore(of: own, node: Node.name(own.node.name, instance: instance))
-        (self.book, self.load) = (store?.readBook() ?? RolloutBook(), load)
-        var (choice, first, errors) = (Choice(), own, [String]())
+        (self.book, self.load) = (store?.readBook() ?? RolloutHistory(), load)
+        var (choice, first, errors) = (Selection(), own, [String]())
         let editions = [self.book.current?.edition(for: own.node.host ?? Node.hostName()), self.book.current?.base]
         for case let edition? in editions where choice.edition == nil {
-            do throws(BadConfiguration) {
+            do throws(InvalidConfigurationError) {
                 guard let packed = store?.readBundle(edition.hash),
                     let part = try store?.unpack(packed, hash: edition.hash)
                 else { continue }
-                first = try load(part, SharedHost())
-                choice = Choice(edition: edition, part: part)
+                first = try load(part, HostInfo())
+                choice = Selection(edition: edition, part: part)
             } catch {
                 errors += error.lines
             }
@@ -54,9 +54,9 @@ package final class SharedConfiguration: Sendable {
     }
 
     /// The configuration for a reload.
-    @Sendable package func read() throws(BadConfiguration) -> Configuration {
+    @Sendable package func read() throws(InvalidConfigurationError) -> Configuration {
         let choice = self.choice.withLockedValue { $0 }
         if let former = choice.former { return former }
-        return try self.load(choice.part, SharedHost())
+        return try self.load(choice.part, HostInfo())
     }
 }

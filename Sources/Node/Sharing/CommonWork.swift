@@ -4,26 +4,26 @@ import Rollouts
 import ServiceLifecycle
 
 /// The cluster-wide services other than balancing: bans, request inspection, OIDC sessions and rollouts.
-struct CommonWork: Sendable {
-    private let questions: MemberQuestions
+struct SharedServices: Sendable {
+    private let questions: MemberRPC
     private let bans: BanService
-    private let requests: RequestService
-    private let sessions: SessionService
+    private let requests: RequestInspectionService
+    private let sessions: OIDCSessionService
     private let rollouts: RolloutService
 
-    init(_ part: Node.ClusterPart, _ parts: NodeParts, lists: ListClient) {
+    init(_ part: Node.ClusterContext, _ parts: NodeComponents, lists: RemoteListClient) {
         let (proxy, reload) = (parts.proxy, parts.reload)
-        let book = parts.configuration?.book ?? RolloutBook()
+        let book = parts.configuration?.book ?? RolloutHistory()
         self.rollouts = RolloutService(
-            RolloutHost(part, parts),
+            RolloutAgent(part, parts),
             book: book,
             questions: part.questions,
             logger: part.logger
         )
         self.questions = part.questions
         self.bans = BanService(proxy.bans, part, client: lists) { reload.whole }
-        self.requests = RequestService(of: proxy, questions: part.questions)
-        self.sessions = SessionService(proxy.signIns, part)
+        self.requests = RequestInspectionService(of: proxy, questions: part.questions)
+        self.sessions = OIDCSessionService(proxy.signIns, part)
     }
 
     /// Loads persisted state before the node accepts requests.
@@ -37,7 +37,7 @@ struct CommonWork: Sendable {
     func end() { self.questions.end() }
 
     /// Adds these services' reports and commands to the admin handlers.
-    func extend(_ sources: ControlSources) -> ControlSources {
+    func extend(_ sources: AdminHandlers) -> AdminHandlers {
         var extended = sources
         extended.bans = self.bans
         extended.requests = self.requests
@@ -54,11 +54,11 @@ struct CommonWork: Sendable {
 }
 
 /// The components of a node that reports and commands operate on.
-struct NodeParts: Sendable {
+struct NodeComponents: Sendable {
     /// Nil, like `check`, if the node does not use rollouts.
     let configuration: SharedConfiguration?
-    let check: HostCheck?
+    let check: RolloutValidator?
     let proxy: ProxyServer
-    let reload: Reload
+    let reload: ConfigurationReloader
     let readiness: Readiness
 }

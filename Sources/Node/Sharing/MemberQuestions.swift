@@ -6,7 +6,7 @@ import Statistics
 /// Topic-based request/response messaging between members.
 ///
 /// Messages contain client addresses or secrets, so it is disabled in a cluster without a key.
-final class MemberQuestions: Sendable {
+final class MemberRPC: Sendable {
     /// A request type, sent as the first line of each request.
     struct Topic: Hashable, Sendable {
         fileprivate let line: [UInt8]
@@ -63,12 +63,12 @@ final class MemberQuestions: Sendable {
     // MARK: Requests
 
     /// Registers a topic's handler, which runs on the gossip event loop and must not block.
-    func answer<Question: Packable & SendableMetatype, Answer: Packable & SendableMetatype>(
+    func answer<Request: Packable & SendableMetatype, Response: Packable & SendableMetatype>(
         _ topic: Topic,
-        by answerer: @escaping @Sendable (Question) -> Answer
+        by answerer: @escaping @Sendable (Request) -> Response
     ) {
         self.state.withLockedValue { state in
-            state.answerers[topic] = { Packer.value(Question.self, in: $0).map { Packer.bytes(answerer($0)) } }
+            state.answerers[topic] = { Packer.value(Request.self, in: $0).map { Packer.bytes(answerer($0)) } }
         }
     }
 
@@ -82,15 +82,15 @@ final class MemberQuestions: Sendable {
     /// Sends a request to the named members, or to all if `names` is nil, and returns the responses by member.
     ///
     /// An unresponsive member delays the result by up to one second, or four with a long timeout.
-    func ask<Answer: Packable>(
+    func ask<Response: Packable>(
         _ topic: Topic,
         _ question: some Packable,
         of names: [String]? = nil,
-        for type: Answer.Type
-    ) async -> [String: Answer] {
+        for type: Response.Type
+    ) async -> [String: Response] {
         let asked = Set(self.others).intersection(names ?? self.others)
         guard !asked.isEmpty, let cluster = self.state.withLockedValue({ $0.cluster }) else { return [:] }
-        var answers: [String: Answer] = [:]
+        var answers: [String: Response] = [:]
         for reply in await cluster.inquire(topic.line + Packer.bytes(question), of: asked, isPatient: topic.isPatient) {
             if case .answered(let bytes) = reply.outcome { answers[reply.member] = Packer.value(type, in: bytes) }
         }

@@ -7,7 +7,7 @@ import Sharing
 import Statistics
 
 /// Replicates a shared table with the other members and persists it to disk.
-final class TableKeeper: Sendable {
+final class TableReplicator: Sendable {
     /// The interval for pulling a member's changes and for writing the file.
     private static let reviewInterval = Duration.seconds(5)
     /// Large files are written less often: the delay grows by one interval per this many bytes.
@@ -15,7 +15,7 @@ final class TableKeeper: Sendable {
     private static let fileSizeMax = 256 << 20
 
     private struct State {
-        var cursors: [String: SharedCursor] = [:]
+        var cursors: [String: SharedTableCursor] = [:]
         /// The table's change count at the last write.
         var written: UInt64 = 0
         /// The file size at the last write.
@@ -24,34 +24,34 @@ final class TableKeeper: Sendable {
     }
 
     private let table: SharedTable
-    private let topics: (news: MemberQuestions.Topic, changes: MemberQuestions.Topic)
+    private let topics: (news: MemberRPC.Topic, changes: MemberRPC.Topic)
     private let path: String
-    private let questions: MemberQuestions
+    private let questions: MemberRPC
     private let logger: Logger
     private let state = NIOLockedValueBox(State())
-    private let writers = SingleFile()
+    private let writers = AsyncSerialQueue()
 
     /// Creates a replicator.
     ///
     /// `name`, such as `bans`, names both the file and the RPC topics.
-    init(_ table: SharedTable, name: String, _ part: Node.ClusterPart) {
+    init(_ table: SharedTable, name: String, _ part: Node.ClusterContext) {
         (self.table, self.questions, self.logger) = (table, part.questions, part.logger)
         self.topics = (.init("\(name) news"), .init("\(name) changes"))
-        self.path = "\(part.configuration.node.stateDirectory)/\(name)-\(PercentText.encode(part.name)).bin"
-        self.questions.answer(self.topics.news) { (page: SharedPage) in
+        self.path = "\(part.configuration.node.stateDirectory)/\(name)-\(PercentEncoding.encode(part.name)).bin"
+        self.questions.answer(self.topics.news) { (page: SharedTablePage) in
             table.merge(page.records, now: WallClock.milliseconds)
             return NoContent()
         }
-        self.questions.answer(self.topics.changes) { (cursor: SharedCursor) in table.page(after: cursor) }
+        self.questions.answer(self.topics.changes) { (cursor: SharedTableCursor) in table.page(after: cursor) }
     }
 
     /// Loads the file before the node accepts requests.
     func restore() async {
         let (table, path) = (self.table, self.path)
         let isRead = try? await NIOThreadPool.singleton.runIfActive {
-            let file = try? NamedFile(path: path, sizeMax: Self.fileSizeMax, isRegular: true)
+            let file = try? FileContents(path: path, sizeMax: Self.fileSizeMax, isRegular: true)
             guard let file, !table.read(file: file.bytes, now: WallClock.milliseconds) else { return true }
-            FileBytes.move(path, to: path + ".damaged")
+            FileOperations.move(path, to: path + ".damaged")
             return false
         }
         if isRead == false {
@@ -85,9 +85,9 @@ final class TableKeeper: Sendable {
     // MARK: Members
 
     /// Pushes local changes to all members and waits for their responses.
-    func send(_ records: [KeyedEntry]) async {
+    func send(_ records: [SharedTableRecord]) async {
         guard !records.isEmpty else { return }
-        _ = await self.questions.ask(self.topics.news, SharedPage(records), for: NoContent.self)
+        _ = await self.questions.ask(self.topics.news, SharedTablePage(records), for: NoContent.self)
     }
 
     private func sendNews(_ alongside: @escaping @Sendable () async -> Void) async {
@@ -118,8 +118,8 @@ final class TableKeeper: Sendable {
 
     private func read(from member: String) async -> Bool {
         while !Task.isCancelled {
-            let cursor = self.state.withLockedValue { $0.cursors[member] } ?? SharedCursor()
-            let answers = await self.questions.ask(self.topics.changes, cursor, of: [member], for: SharedPage.self)
+            let cursor = self.state.withLockedValue { $0.cursors[member] } ?? SharedTableCursor()
+            let answers = await self.questions.ask(self.topics.changes, cursor, of: [member], for: SharedTablePage.self)
             guard let page = answers[member] else { return false }
             self.table.merge(page.records, now: WallClock.milliseconds)
             self.state.withLockedValue { $0.cursors[member] = page.cursor }
@@ -141,10 +141,10 @@ final class TableKeeper: Sendable {
             try await NIOThreadPool.singleton.runIfActive {
                 let bytes = table.fileBytes
                 self.state.withLockedValue { $0.size = bytes.count }
-                try FileBytes.replace(path, with: bytes, isPrivate: true)
+                try FileOperations.replace(path, with: bytes, isPrivate: true)
             }
         } catch {
-            reason = "\(path): \((error as? FileBytes.Failure)?.text ?? "\(error)")"
+            reason = "\(path): \((error as? FileOperations.Failure)?.text ?? "\(error)")"
         }
         let isNews = self.state.withLockedValue { [reason] state in
             defer { state.hasFailed = reason != nil }

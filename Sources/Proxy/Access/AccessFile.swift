@@ -2,7 +2,7 @@ import Certificates
 import NIOConcurrencyHelpers
 
 /// A parsed password or key file that is reloaded when it changes.
-final class AccessFile<Content: Sendable>: WatchedFiles {
+final class AuthFile<Content: Sendable>: WatchedFiles {
     /// The parsed content of one version of the file.
     struct Snapshot: Sendable {
         var content: Content

@@ -4,7 +4,7 @@ import Base
 import Certificates
 
 /// Validates and parses password files (`basic_auth`) and key files (`jwt`).
-package enum AccessFileCheck {
+package enum AuthFileValidator {
     /// Validates a file, or a password hash given inline in the configuration.
     ///
     /// - Parameter file: The file and its purpose.
@@ -31,19 +31,19 @@ package enum AccessFileCheck {
         return []
     }
 
-    static func users(_ bytes: [UInt8], _ path: String) throws -> PasswordBook {
-        do throws(PasswordBook.Fault) {
-            return try PasswordBook(file: bytes)
+    static func users(_ bytes: [UInt8], _ path: String) throws -> PasswordTable {
+        do throws(PasswordTable.Fault) {
+            return try PasswordTable(file: bytes)
         } catch {
-            throw TLSFault(path, "line \(error.line): \(error.text)")
+            throw TLSFileError(path, "line \(error.line): \(error.text)")
         }
     }
 
-    static func keys(_ bytes: [UInt8], _ path: String) throws -> KeySet {
-        do throws(KeySet.Fault) {
-            return try KeySet(document: bytes)
+    static func keys(_ bytes: [UInt8], _ path: String) throws -> JWKSet {
+        do throws(JWKSet.Fault) {
+            return try JWKSet(document: bytes)
         } catch {
-            throw TLSFault(path, error.text)
+            throw TLSFileError(path, error.text)
         }
     }
 }

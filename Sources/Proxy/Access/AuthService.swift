@@ -5,7 +5,7 @@ import NIOCore
 import Routing
 
 /// Implements `forward_auth`: an external service authorizes each request based on its headers.
-struct AuthService: Sendable {
+struct ForwardAuthService: Sendable {
     /// The auth response headers that are copied to the backend request.
     private let copiedNames: [String]
     private let path: String
@@ -13,22 +13,22 @@ struct AuthService: Sendable {
     ///
     /// Nil uses the client's.
     private let host: String?
-    private let signIn: SignIn?
-    private let signInReaders: SignInReaders
+    private let signIn: LoginRedirect?
+    private let signInReaders: LoginRedirectPolicy
     /// Lowercase names of the request headers to send to the service, or nil for all.
     private let sentNames: Set<String>?
     /// The headers that carry the original method and URL.
-    private let places: [Place]
+    private let places: [OriginalRequestHeader]
     private let router: Router
 
     init(_ service: Route.ForwardAuth) throws {
         self.copiedNames = service.copiedHeaders
         self.path = service.path
         self.host = service.host
-        self.signInReaders = SignInReaders(service.signInFor)
-        self.signIn = service.signIn.map { SignIn($0, service, for: SignInReaders(service.signInFor)) }
+        self.signInReaders = LoginRedirectPolicy(service.signInFor)
+        self.signIn = service.signIn.map { LoginRedirect($0, service, for: LoginRedirectPolicy(service.signInFor)) }
         self.sentNames = service.sentHeaders.map { Set($0.map { $0.lowercased() }) }
-        self.places = Place.all(for: service)
+        self.places = OriginalRequestHeader.all(for: service)
         self.router = try Router([Route(ofAllTo: service.pool)])
     }
 
@@ -73,7 +73,7 @@ struct AuthService: Sendable {
     }
 
     /// A header that describes the original request to the service.
-    private enum Place: String, CaseIterable {
+    private enum OriginalRequestHeader: String, CaseIterable {
         case forwardedMethod = "X-Forwarded-Method"
         case forwardedURI = "X-Forwarded-Uri"
         case originalMethod = "X-Original-Method"
@@ -86,7 +86,7 @@ struct AuthService: Sendable {
                     [.forwardedMethod, .forwardedURI].contains(place) || names.contains(place.rawValue.lowercased())
                 }
             }
-            return switch KnownService(service) {
+            return switch KnownAuthService(service) {
             case .asByNginx: [.originalMethod, .originalURL]
             case .asByTraefik: [.forwardedMethod, .forwardedURI]
             case nil: self.allCases
@@ -106,7 +106,7 @@ struct AuthService: Sendable {
         return (uri, origin + uri)
     }
 
-    private static let forwardedHost = RequestField("x-forwarded-host")
+    private static let forwardedHost = RequestHeaderLookup("x-forwarded-host")
 
     /// Returns the original host: the first `X-Forwarded-Host` from a trusted proxy, or else the request's host.
     private static func host(of request: RequestView) -> String {
@@ -137,14 +137,14 @@ struct AuthService: Sendable {
     // MARK: The service's response
 
     /// Maps the service's response to a verdict on the request.
-    func verdict(_ answer: ServiceAnswer, about request: RequestView) -> Authentication.Verdict {
+    func verdict(_ answer: ForwardAuthResponse, about request: RequestView) -> Authentication.Verdict {
         let cookies = answer.fields.filter { $0.name.lowercased() == "set-cookie" }
         switch answer.status {
         case 200..<300:
             let lines = self.copiedNames.flatMap { name in
                 answer.fields.filter { $0.name.lowercased() == name.lowercased() }.map { (name: name, value: $0.value) }
             }
-            return .admitted(ProvenClient(lines), cookies: cookies)
+            return .admitted(AuthenticatedClient(lines), cookies: cookies)
         case 401:
             guard let signIn = self.signIn, signIn.isWanted(by: request) else { break }
             let (uri, url) = Self.places(of: request)

@@ -7,9 +7,9 @@ import NIOConcurrencyHelpers
 /// JWT verification keys fetched from a JWKS URL.
 ///
 /// The keys are refreshed periodically, and sooner when a token names an unknown key.
-final class FetchedKeys: Sendable {
+final class RemoteJWKS: Sendable {
     private struct State {
-        var present: AccessFile<KeySet>.Snapshot?
+        var present: AuthFile<JWKSet>.Snapshot?
         /// The `ETag` of the current keys.
         var tag: String?
         var asked: ContinuousClock.Instant?
@@ -22,18 +22,18 @@ final class FetchedKeys: Sendable {
     private static let intervals = (long: Duration.seconds(300), short: Duration.seconds(10))
 
     let url: String
-    private let address: WebAddress
+    private let address: HTTPURL
     private let state = NIOLockedValueBox(State())
 
     /// Validates the URL without fetching it.
-    init(_ url: String) throws(TLSFault) {
-        guard let address = WebAddress(url) else { throw TLSFault(url, "is not an http or https URL") }
+    init(_ url: String) throws(TLSFileError) {
+        guard let address = HTTPURL(url) else { throw TLSFileError(url, "is not an http or https URL") }
         self.url = url
         self.address = address
     }
 
     /// The keys; nil until they have been fetched once.
-    var present: AccessFile<KeySet>.Snapshot? { self.state.withLockedValue { $0.present } }
+    var present: AuthFile<JWKSet>.Snapshot? { self.state.withLockedValue { $0.present } }
 
     /// Schedules an early refresh because a token named an unknown key.
     func noteMissing() { self.state.withLockedValue { $0.isWanting = true } }
@@ -56,17 +56,17 @@ final class FetchedKeys: Sendable {
             return self.state.withLockedValue { state in
                 let isNews = !state.hasFailed
                 (state.hasFailed, state.isWanting) = (true, true)
-                return isNews ? .refused("\(ShownURL.text(self.url)): \(error.text)") : .none
+                return isNews ? .refused("\(URLRedactor.text(self.url)): \(error.text)") : .none
             }
         }
     }
 
-    private func take(_ answer: HTTPClient.Answer) throws(HTTPClient.Failure) -> FileChange {
-        var keys: KeySet?
+    private func take(_ answer: HTTPClient.Response) throws(HTTPClient.Failure) -> FileChange {
+        var keys: JWKSet?
         switch answer.status {
         case 200:
-            do throws(KeySet.Fault) {
-                keys = try KeySet(document: answer.body)
+            do throws(JWKSet.Fault) {
+                keys = try JWKSet(document: answer.body)
             } catch {
                 throw HTTPClient.Failure(text: error.text)
             }
@@ -79,7 +79,7 @@ final class FetchedKeys: Sendable {
             guard let new else { return .none }
             state.tag = answer["etag"]
             guard state.present?.content != new else { return .none }
-            state.present = AccessFile.Snapshot(content: new, generation: .random(in: 0 ... .max))
+            state.present = AuthFile.Snapshot(content: new, generation: .random(in: 0 ... .max))
             return .taken
         }
     }

@@ -2,7 +2,7 @@ import EventLoops
 import HTTPWire
 import NIOCore
 
-extension InnerConnection {
+extension SubrequestConnection {
     /// Sends a subrequest, which must have `Connection: close`.
     ///
     /// - Parameters:
@@ -17,7 +17,7 @@ extension InnerConnection {
         ended: @escaping (ByteBuffer?) -> Void
     ) {
         let worker = client.worker
-        let connection = InnerConnection(eventLoop: worker.eventLoop, ended: ended)
+        let connection = SubrequestConnection(eventLoop: worker.eventLoop, ended: ended)
         let inner = ClientConnection(worker: worker, listener: listener)
         inner.begin(on: connection)
         inner.origin = nil

@@ -7,12 +7,12 @@ import HTTPWire
 import Routing
 
 /// A password or token sent by a client.
-struct Proof: Sendable {
-    enum Finding: Sendable {
+struct PresentedCredential: Sendable {
+    enum VerificationResult: Sendable {
         /// The credential is valid.
         ///
         /// The identity is nil if the credential's `client` already has it.
-        case good(ProvenClient?)
+        case good(AuthenticatedClient?)
         /// The credential is invalid for the given reason.
         case bad(String)
         /// The credential cannot be verified yet for the given reason.
@@ -22,48 +22,48 @@ struct Proof: Sendable {
     /// The cache key: an HMAC of the credential and the data it is verified against, which reveals neither.
     let key: [UInt8]
     /// The client's identity if the credential is valid.
-    let client: ProvenClient
+    let client: AuthenticatedClient
     /// Verifies the credential, which may be slow, and returns the result with its cache lifetime in nanoseconds.
-    let examine: @Sendable () -> (Finding, lifetime: UInt64)
+    let examine: @Sendable () -> (VerificationResult, lifetime: UInt64)
 }
 
 /// An authentication scheme that requires a credential in every request.
-protocol ProofGate: Sendable {
-    var findings: ProofCache { get }
+protocol Authenticator: Sendable {
+    var findings: AuthResultCache { get }
 
     /// Returns the request's credential, if any.
     ///
     /// `token` is the value of the token query parameter, if any.
-    func proof(in request: RequestView, token: [UInt8]?) -> Proof?
+    func proof(in request: RequestView, token: [UInt8]?) -> PresentedCredential?
 
     /// Returns the `WWW-Authenticate` value for a rejected request.
     func challenge(isWrong: Bool) -> String
 }
 
 /// Implements `basic_auth`: HTTP Basic authentication.
-struct PasswordGate: ProofGate {
+struct BasicAuthenticator: Authenticator {
     /// Cache lifetimes in nanoseconds for a correct and an incorrect password.
     private static let lifetimes: (right: UInt64, wrong: UInt64) = (300_000_000_000, 10_000_000_000)
 
-    let findings: ProofCache
+    let findings: AuthResultCache
     private let userHeader: String?
-    private let users: @Sendable () -> PasswordBook
+    private let users: @Sendable () -> PasswordTable
     private let realm: String
-    private let field = RequestField("authorization")
+    private let field = RequestHeaderLookup("authorization")
 
     /// Loads the users through the cache, and throws if the password file is invalid.
-    init(_ passwords: Route.Passwords, findings: ProofCache) throws {
-        var own = PasswordBook()
+    init(_ passwords: Route.BasicAuth, findings: AuthResultCache) throws {
+        var own = PasswordTable()
         for (name, text) in passwords.users {
             guard let hash = PasswordHash(text) else {
-                throw TLSFault("basic_auth.users.\(name)", "is not a valid password hash")
+                throw TLSFileError("basic_auth.users.\(name)", "is not a valid password hash")
             }
             own.add(name, hash)
         }
         if let path = passwords.file {
             let written = own
             let file = try findings.file(path) { bytes in
-                try AccessFileCheck.users(bytes, path).joined(with: written)
+                try AuthFileValidator.users(bytes, path).joined(with: written)
             }
             self.users = { file.present.content }
         } else {
@@ -75,19 +75,19 @@ struct PasswordGate: ProofGate {
         self.realm = passwords.realm.replacing("\\", with: "\\\\").replacing("\"", with: "\\\"")
     }
 
-    func proof(in request: RequestView, token: [UInt8]?) -> Proof? {
-        let credentials = self.field.withFirst(in: request) { $0.flatMap { Credentials(authorization: $0) } }
+    func proof(in request: RequestView, token: [UInt8]?) -> PresentedCredential? {
+        let credentials = self.field.withFirst(in: request) { $0.flatMap { BasicCredentials(authorization: $0) } }
         guard let credentials else { return nil }
         let users = self.users()
         let hash = users.hash(of: credentials.user)?.text ?? ""
-        return Proof(
+        return PresentedCredential(
             key: self.findings.key(
                 "password",
                 [credentials.user.utf8, hash.utf8].map { Array($0) } + [credentials.password]
             ),
-            client: ProvenClient(
+            client: AuthenticatedClient(
                 user: credentials.user,
-                lines: self.userHeader.map { [($0, Array((TokenValue.text(credentials.user).fieldText ?? "").utf8))] }
+                lines: self.userHeader.map { [($0, Array((JWTValue.text(credentials.user).fieldText ?? "").utf8))] }
                     ?? []
             )
         ) {
@@ -103,30 +103,30 @@ struct PasswordGate: ProofGate {
 }
 
 /// Implements `jwt`: authentication with JSON Web Tokens.
-struct TokenGate: ProofGate {
+struct JWTAuthenticator: Authenticator {
     /// Cache lifetimes: seconds for a valid token, nanoseconds for an invalid one, which may become valid soon.
     private static let lifetimes: (good: Double, bad: UInt64) = (300, 1_000_000_000)
 
-    let findings: ProofCache
-    private let keys: @Sendable () -> AccessFile<KeySet>.Snapshot?
+    let findings: AuthResultCache
+    private let keys: @Sendable () -> AuthFile<JWKSet>.Snapshot?
     private let missesKey: @Sendable () -> Void
-    private let rules: TokenRules
+    private let rules: JWTValidationRules
     private let cookie: [UInt8]?
     private let claims: [Route.HeaderLine]
     /// The route's `openid` settings, whose `allow` also applies to bearer tokens.
-    private let signIn: Route.OpenID?
+    private let signIn: Route.OIDC?
     /// A digest of the validation rules and claim headers.
     ///
     /// It is part of the cache key because routes may share keys.
     private let mark: [UInt8]
-    private let field = RequestField("authorization")
+    private let field = RequestHeaderLookup("authorization")
 
     /// Loads the keys through the cache, and throws if the key file is invalid.
-    init(_ tokens: Route.Tokens, findings: ProofCache, beside signIn: Route.OpenID? = nil) throws {
+    init(_ tokens: Route.JWTAuth, findings: AuthResultCache, beside signIn: Route.OIDC? = nil) throws {
         (self.findings, self.signIn) = (findings, signIn)
         switch tokens.keys {
         case .file(let path):
-            let file = try findings.file(path) { try AccessFileCheck.keys($0, path) }
+            let file = try findings.file(path) { try AuthFileValidator.keys($0, path) }
             self.keys = { file.present }
             self.missesKey = {}
         case .url(let url):
@@ -134,7 +134,7 @@ struct TokenGate: ProofGate {
             self.keys = { fetched.present }
             self.missesKey = { fetched.noteMissing() }
         }
-        self.rules = TokenRules(
+        self.rules = JWTValidationRules(
             issuers: tokens.issuers,
             audiences: tokens.audiences,
             leeway: Int(tokens.leeway.components.seconds)
@@ -151,35 +151,35 @@ struct TokenGate: ProofGate {
         )
     }
 
-    func proof(in request: RequestView, token: [UInt8]?) -> Proof? {
+    func proof(in request: RequestView, token: [UInt8]?) -> PresentedCredential? {
         let sent: [UInt8]? =
             if let cookie = self.cookie {
                 cookie.withUnsafeBytes {
                     RequestValues.cookie($0, parser: request.parser, bytes: request.bytes).map { Array($0) }
                 }
             } else {
-                self.field.withFirst(in: request) { $0.flatMap { SignedToken.bearer(authorization: $0) } }
+                self.field.withFirst(in: request) { $0.flatMap { VerifiedJWT.bearer(authorization: $0) } }
             }
         guard let text = sent ?? token else { return nil }
         guard let keys = self.keys() else {
-            return Proof(key: [], client: ProvenClient()) { (.unclear("JWKS not fetched yet"), 0) }
+            return PresentedCredential(key: [], client: AuthenticatedClient()) { (.unclear("JWKS not fetched yet"), 0) }
         }
         let (rules, claims, missesKey, signIn) = (self.rules, self.claims, self.missesKey, self.signIn)
         // The generation differs per file and reload, so a cached result never applies to other keys.
         let key = self.findings.key("token", [Array("\(keys.generation)".utf8), self.mark, text])
-        return Proof(key: key, client: ProvenClient()) {
+        return PresentedCredential(key: key, client: AuthenticatedClient()) {
             let now = Int(WallClock.seconds)
-            do throws(TokenFault) {
-                let token = try SignedToken(text, keys: keys.content, rules: rules, now: now)
+            do throws(JWTError) {
+                let token = try VerifiedJWT(text, keys: keys.content, rules: rules, now: now)
                 let left = token.expiry.map { $0 + Double(rules.leeway) - Double(now) } ?? Self.lifetimes.good
                 if let signIn, !token.claims.meet(signIn) {
                     return (.bad("access denied: token claims do not match allow"), Self.lifetimes.bad)
                 }
-                var lines: [FieldLine] = claims.compactMap { claim in
+                var lines: [RawHeader] = claims.compactMap { claim in
                     token.claim(claim.value)?.fieldText.map { (claim.name, Array($0.utf8)) }
                 }
                 if let signIn, claims.isEmpty { lines = token.claims.fields(for: signIn) }
-                let client = ProvenClient(lines, fallback: token.claim("sub")?.fieldText ?? "")
+                let client = AuthenticatedClient(lines, fallback: token.claim("sub")?.fieldText ?? "")
                 return (.good(client), UInt64(min(left, Self.lifetimes.good) * 1e9))
             } catch {
                 if error == .unknownKey { missesKey() }

@@ -14,18 +14,18 @@ import NIOPosix
 /// Password hashing takes tens of milliseconds by design, so it runs on dedicated threads, and concurrent requests with
 /// the same password share one check. Clients are served round-robin, so a brute-force attack does not delay other
 /// clients. Only HMACs of the credentials are stored.
-final class ProofCache: Sendable {
+final class AuthResultCache: Sendable {
     private enum Entry {
-        case known(Proof.Finding, until: UInt64)
+        case known(PresentedCredential.VerificationResult, until: UInt64)
         /// Verification is in progress, and these callbacks wait for the result.
-        case sought([@Sendable (Proof.Finding?) -> Void])
+        case sought([@Sendable (PresentedCredential.VerificationResult?) -> Void])
     }
 
     private struct State {
         var entries: [[UInt8]: Entry] = [:]
         var soughtCount = 0
         /// Credentials awaiting verification, queued by client address.
-        var queue = TurnQueue<IPAddress?, Proof>(limit: ProofCache.clientMax)
+        var queue = FairQueue<IPAddress?, PresentedCredential>(limit: AuthResultCache.clientMax)
         var files: [WeakFile] = []
         var fetched: [WeakKeys] = []
         /// Fetches keys from URLs; nil until it is first needed.
@@ -33,7 +33,7 @@ final class ProofCache: Sendable {
     }
 
     private struct WeakKeys {
-        weak var keys: FetchedKeys?
+        weak var keys: RemoteJWKS?
     }
 
     private struct WeakFile {
@@ -69,7 +69,7 @@ final class ProofCache: Sendable {
     /// Returns the unexpired cached result for a credential, if any.
     ///
     /// `now` is monotonic time in nanoseconds.
-    func finding(of proof: Proof, now: UInt64) -> Proof.Finding? {
+    func finding(of proof: PresentedCredential, now: UInt64) -> PresentedCredential.VerificationResult? {
         self.state.withLockedValue { state in
             if case .known(let finding, let until)? = state.entries[proof.key], now < until { finding } else { nil }
         }
@@ -78,9 +78,9 @@ final class ProofCache: Sendable {
     /// Verifies a credential, or joins a verification of the same credential that is in progress.
     ///
     /// `now` is monotonic time in nanoseconds. `completion` is called on any thread, with nil if the queue is full.
-    func examine(_ proof: Proof, of client: IPAddress?, now: UInt64, tell: @escaping @Sendable (Proof.Finding?) -> Void)
+    func examine(_ proof: PresentedCredential, of client: IPAddress?, now: UInt64, tell: @escaping @Sendable (PresentedCredential.VerificationResult?) -> Void)
     {
-        enum Step { case tell(Proof.Finding?), wait, look }
+        enum Step { case tell(PresentedCredential.VerificationResult?), wait, look }
         let step = self.state.withLockedValue { state -> Step in
             switch state.entries[proof.key] {
             case .known(let finding, let until)? where now < until: return .tell(finding)
@@ -117,10 +117,10 @@ final class ProofCache: Sendable {
 
     /// Stores a result, and returns the callbacks that wait for it.
     private func keep(
-        _ finding: Proof.Finding,
-        of proof: Proof,
+        _ finding: PresentedCredential.VerificationResult,
+        of proof: PresentedCredential,
         until: UInt64
-    ) -> [@Sendable (Proof.Finding?) -> Void] {
+    ) -> [@Sendable (PresentedCredential.VerificationResult?) -> Void] {
         self.state.withLockedValue { state in
             let former = state.entries.updateValue(.known(finding, until: until), forKey: proof.key)
             if case .sought(let waiting)? = former { return waiting }
@@ -145,23 +145,23 @@ final class ProofCache: Sendable {
     func file<Content>(
         _ path: String,
         read: @escaping @Sendable ([UInt8]) throws -> Content
-    ) throws -> AccessFile<Content> {
-        let file = try AccessFile(path, read: read)
+    ) throws -> AuthFile<Content> {
+        let file = try AuthFile(path, read: read)
         self.state.withLockedValue { $0.files.append(WeakFile(file: file)) }
         return file
     }
 
     /// Returns the key set for a JWKS URL, shared between routes and across reloads.
-    func keys(at url: String) throws -> FetchedKeys {
+    func keys(at url: String) throws -> RemoteJWKS {
         let known = self.state.withLockedValue { $0.fetched.lazy.compactMap(\.keys).first { $0.url == url } }
         if let known { return known }
-        let keys = try FetchedKeys(url)
+        let keys = try RemoteJWKS(url)
         self.state.withLockedValue { $0.fetched.append(WeakKeys(keys: keys)) }
         return keys
     }
 
     /// The remote key sets still in use.
-    var fetchedKeys: [FetchedKeys] {
+    var fetchedKeys: [RemoteJWKS] {
         self.state.withLockedValue { state in
             state.fetched.removeAll { $0.keys == nil }
             return state.fetched.compactMap(\.keys)

@@ -1,19 +1,19 @@
 import Routing
 
 /// A header with a byte value, because user names from auth services need not be UTF-8.
-typealias FieldLine = (name: String, value: [UInt8])
+typealias RawHeader = (name: String, value: [UInt8])
 
-struct ProvenClient: Sendable {
+struct AuthenticatedClient: Sendable {
     /// The user name for the access log, or empty if the credential has none.
     var user = ""
     /// The identity headers sent to the backend.
-    var lines = ProvenLines.none
+    var lines = IdentityHeaderLines.none
 
     init() {}
 
-    init(user: String, lines: [FieldLine]) {
+    init(user: String, lines: [RawHeader]) {
         self.user = user
-        self.lines = ProvenLines(lines)
+        self.lines = IdentityHeaderLines(lines)
     }
 
     /// Creates an identity from identity headers.
@@ -21,8 +21,8 @@ struct ProvenClient: Sendable {
     /// The user name comes from the first header named like `Remote-User`, `X-authentik-username` or `X-User-Id`, then
     /// one like `X-Auth-Request-Email`, then `fallback`. Other headers may hold secrets, such as a token for the
     /// backend.
-    init(_ lines: [FieldLine], fallback: String = "") {
-        self.lines = ProvenLines(lines)
+    init(_ lines: [RawHeader], fallback: String = "") {
+        self.lines = IdentityHeaderLines(lines)
         func value(_ endings: String...) -> String? {
             let line = lines.first { line in
                 let name = line.name.lowercased().replacing("_", with: "-")
@@ -40,9 +40,9 @@ struct ProvenClient: Sendable {
 /// ``ExchangeExtras``.
 struct RequestIdentity {
     /// The OIDC cookies removed from the request head.
-    var cookies = SignInCookies()
+    var cookies = OIDCCookies()
     /// The identity headers, if the request's host or its authentication adds to those of the listener.
-    var fields: ProvenFields?
+    var fields: IdentityHeaders?
     /// The authenticated user name, or empty.
     var user = ""
 

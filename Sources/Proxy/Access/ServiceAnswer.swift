@@ -4,7 +4,7 @@ import NIOCore
 import Routing
 
 /// The response to a `forward_auth` subrequest.
-struct ServiceAnswer {
+struct ForwardAuthResponse {
     private static let limits = HeadLimits(headerSize: 65_536, headerFields: 200)
     /// Hop-by-hop and framing headers, which are not copied to the client.
     private static let ownNames: Set<String> = [
@@ -12,13 +12,13 @@ struct ServiceAnswer {
     ]
 
     let status: Int
-    let fields: [FieldLine]
+    let fields: [RawHeader]
     private let body: ByteBuffer
 
     /// Parses a complete response, or returns nil if it is incomplete or invalid.
     init?(_ bytes: ByteBuffer, parser: HeadParser) {
         var rest = bytes
-        var fields: [FieldLine] = []
+        var fields: [RawHeader] = []
         let head = rest.readWithUnsafeReadableBytes { raw -> (Int, ResponseHead?) in
             guard case .complete(let length) = parser.parseResponse(raw, limits: Self.limits, requestMethod: .get)
             else {
@@ -44,18 +44,18 @@ struct ServiceAnswer {
     var cause: String { "auth service returned \(self.status)" }
 
     /// The response as relayed to the client.
-    var routeAnswer: RouteAnswer {
-        var head = ByteBuffer(string: "HTTP/1.1 \(self.status) \(StatusPhrase.of(self.status))\r\n")
+    var routeAnswer: RouteResponse {
+        var head = ByteBuffer(string: "HTTP/1.1 \(self.status) \(ReasonPhrase.of(self.status))\r\n")
         for field in self.fields where !Self.ownNames.contains(field.name.lowercased()) {
             head.write(field)
         }
         if self.status != 304 { head.writeString("Content-Length: \(self.body.readableBytes)\r\n") }
-        return RouteAnswer(status: self.status, head: head, body: self.body)
+        return RouteResponse(status: self.status, head: head, body: self.body)
     }
 }
 
 extension ByteBuffer {
-    mutating func write(_ field: FieldLine) {
+    mutating func write(_ field: RawHeader) {
         self.writeString("\(field.name): ")
         self.writeBytes(field.value)
         self.writeString("\r\n")

@@ -5,7 +5,7 @@ import NIOCore
 import Routing
 
 /// Auth services that are recognized by their endpoint path.
-enum KnownService {
+enum KnownAuthService {
     /// Reads `X-Original-URL`, as nginx can send it.
     case asByNginx
     /// Reads `X-Forwarded-Uri`, as Traefik and Caddy send it.
@@ -32,13 +32,13 @@ enum KnownService {
 }
 
 /// Decides which clients are redirected to the login page (`login_for`).
-struct SignInReaders: Sendable {
-    private static let mode = RequestField("sec-fetch-mode")
-    private static let requester = RequestField("x-requested-with")
+struct LoginRedirectPolicy: Sendable {
+    private static let mode = RequestHeaderLookup("sec-fetch-mode")
+    private static let requester = RequestHeaderLookup("x-requested-with")
 
-    private let readers: Route.ForwardAuth.SignInFor
+    private let readers: Route.ForwardAuth.LoginAudience
 
-    init(_ readers: Route.ForwardAuth.SignInFor) { self.readers = readers }
+    init(_ readers: Route.ForwardAuth.LoginAudience) { self.readers = readers }
 
     func include(_ request: RequestView) -> Bool {
         switch self.readers {
@@ -50,20 +50,20 @@ struct SignInReaders: Sendable {
 
     /// Whether the request is a browser navigation rather than a script or API call.
     private static func isPageWanted(by request: RequestView) -> Bool {
-        func value(_ field: RequestField) -> String? {
+        func value(_ field: RequestHeaderLookup) -> String? {
             field.withFirst(in: request) { $0.map { String(decoding: $0, as: UTF8.self).lowercased() } }
         }
         // Android WebViews put their app's name in this header, so its presence is not enough.
         if value(self.requester) == "xmlhttprequest" { return false }
         if let mode = value(self.mode) { return mode == "navigate" }
-        return request.parser.list(of: "accept", in: request.bytes).withUnsafeBytes(AnswerFormat.isPageWanted)
+        return request.parser.list(of: "accept", in: request.bytes).withUnsafeBytes(ResponseFormat.isPageWanted)
     }
 }
 
 /// Redirects clients that the auth service rejects with 401 to `login_url`.
-struct SignIn: Sendable {
+struct LoginRedirect: Sendable {
     private let place: String
-    private let readers: SignInReaders
+    private let readers: LoginRedirectPolicy
     /// Endpoint path fragments of the services that require an absolute return URL: Authelia and authentik.
     private static let takeURLs = ["/api/authz/", "/api/verify", "goauthentik.io/"]
     /// Whether the return URL is only a path.
@@ -71,7 +71,7 @@ struct SignIn: Sendable {
     /// If nil, it is a path when the login page has the same origin.
     private let takesPath: Bool?
 
-    init(_ place: String, _ service: Route.ForwardAuth, for readers: SignInReaders) {
+    init(_ place: String, _ service: Route.ForwardAuth, for readers: LoginRedirectPolicy) {
         self.place = place
         self.readers = readers
         self.takesPath =
@@ -101,17 +101,17 @@ struct SignIn: Sendable {
         from host: String,
         uri: [UInt8],
         url: [UInt8],
-        _ cookies: [FieldLine]
-    ) -> RouteAnswer {
+        _ cookies: [RawHeader]
+    ) -> RouteResponse {
         // After a 302, the client could repeat a method other than GET at the login page.
         let status = [.get, .head].contains(request.parser.request.method) ? 302 : 303
-        var head = ByteBuffer(string: "HTTP/1.1 \(status) \(StatusPhrase.of(status))\r\nLocation: \(self.place)")
+        var head = ByteBuffer(string: "HTTP/1.1 \(status) \(ReasonPhrase.of(status))\r\nLocation: \(self.place)")
         head.writeString(self.place.contains("?") ? "&rd=" : "?rd=")
         let takesPath = self.takesPath ?? self.isAt("\(request.client.scheme)://\(host)")
-        head.writeString(PercentText.escaped(takesPath ? uri : url))
+        head.writeString(PercentEncoding.escaped(takesPath ? uri : url))
         head.writeString("\r\nCache-Control: no-store\r\nContent-Length: 0\r\n")
         for cookie in cookies { head.write(("Set-Cookie", cookie.value)) }
-        return RouteAnswer(status: status, head: head, body: ByteBuffer())
+        return RouteResponse(status: status, head: head, body: ByteBuffer())
     }
 
     /// Whether the login page is on `origin` (scheme and host).

@@ -5,7 +5,7 @@ import HTTPWire
 ///
 /// The backend attributes every request on them to that user, so no other client connection may use them. Confined to
 /// its event loop.
-final class ClientLogin {
+final class PinnedConnections {
     /// The client that owns the connections.
     ///
     /// A downstream proxy may carry many clients on one connection.
@@ -41,13 +41,13 @@ final class ClientLogin {
 
 extension ClientConnection {
     /// The pinned connections of the current request's client, if any.
-    var login: ClientLogin? {
+    var login: PinnedConnections? {
         let login = self.latestLogin
         return login?.client == self.client.address ? login : nil
     }
 
     /// The pinned connections of the latest client on this connection, or on this stream's parent connection.
-    private var latestLogin: ClientLogin? {
+    private var latestLogin: PinnedConnections? {
         get { if let stream = self.stream { stream.peer.announced.login } else { self.announced.login } }
         set {
             if let stream = self.stream {
@@ -66,7 +66,7 @@ extension ClientConnection {
             login.add(upstream)
             return
         }
-        let (former, login) = (self.latestLogin, ClientLogin(of: self.client.address))
+        let (former, login) = (self.latestLogin, PinnedConnections(of: self.client.address))
         self.latestLogin = login
         login.add(upstream)
         former?.end()

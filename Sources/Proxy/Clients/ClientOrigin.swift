@@ -2,7 +2,7 @@ import HTTPWire
 
 /// The real client of a connection that has a PROXY header or comes from a trusted proxy.
 final class ClientOrigin: Sendable {
-    let introduction: ProxyHeader?
+    let introduction: ProxyProtocolHeader?
     /// The client named in the PROXY header, or else the socket's peer.
     let peer: RequestClient
     /// Whether the PROXY header has no addresses, so the sender connects on its own behalf.
@@ -12,7 +12,7 @@ final class ClientOrigin: Sendable {
     /// Returns nil for a direct connection from a client.
     ///
     /// `connected` is the socket's peer. `listener` supplies the trusted proxies.
-    init?(_ connected: RequestClient, introduction: ProxyHeader?, at listener: LoopListener) {
+    init?(_ connected: RequestClient, introduction: ProxyProtocolHeader?, at listener: LoopListener) {
         var peer = connected
         peer.trust = []
         if let source = introduction?.route?.source {

@@ -4,15 +4,15 @@ import NIOCore
 /// The PROXY header sent first on a backend connection in a pool with `send_proxy`.
 ///
 /// The header names one client, so the connection is never reused for another.
-struct ProxyAnnouncement {
+struct OutboundProxyHeader {
     /// The client's source and destination addresses, or nil if unknown.
-    let route: ProxyHeader.AddressPair?
+    let route: ProxyProtocolHeader.AddressPair?
     /// The header until it is sent.
     private var header: ByteBuffer?
 
-    init(route: ProxyHeader.AddressPair?, version: ProxyHeader.Version) {
+    init(route: ProxyProtocolHeader.AddressPair?, version: ProxyProtocolHeader.Version) {
         self.route = route
-        self.header = ByteBuffer(bytes: ProxyHeader(route: route).bytes(version))
+        self.header = ByteBuffer(bytes: ProxyProtocolHeader(route: route).bytes(version))
     }
 
     /// The header at the first call; nil afterwards.
@@ -20,19 +20,19 @@ struct ProxyAnnouncement {
 }
 
 /// Tracks the pools that hold backend connections dedicated to the clients of one downstream connection.
-struct AnnouncedClients {
+struct PerClientUpstreams {
     /// The maximum number of (client, pool) pairs with pooled connections.
     private static let most = 64
 
-    private var entries: [(pool: LoopPool, route: ProxyHeader.AddressPair)] = []
+    private var entries: [(pool: LoopPool, route: ProxyProtocolHeader.AddressPair)] = []
     /// Backend connections pinned by NTLM or similar authentication, if any.
-    var login: ClientLogin?
+    var login: PinnedConnections?
 
     /// Notes that a pool may keep connections for a client.
     ///
     /// A proxy sends requests of many clients over one connection. Beyond the limit the oldest entry is dropped, and the
     /// connections kept for it are closed.
-    mutating func remember(_ route: ProxyHeader.AddressPair, at pool: LoopPool) {
+    mutating func remember(_ route: ProxyProtocolHeader.AddressPair, at pool: LoopPool) {
         if self.entries.contains(where: { $0.pool === pool && $0.route == route }) { return }
         if self.entries.count >= Self.most {
             let oldest = self.entries.removeFirst()

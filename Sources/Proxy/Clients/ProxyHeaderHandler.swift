@@ -44,12 +44,12 @@ final class ProxyHeaderHandler: ChannelInboundHandler, RemovableChannelHandler, 
     }
 
     private func read(context: ChannelHandlerContext) {
-        switch self.bytes.withUnsafeReadableBytes({ ProxyHeader.parse($0) }) {
+        switch self.bytes.withUnsafeReadableBytes({ ProxyProtocolHeader.parse($0) }) {
         case .incomplete:
             break
         case .failed:
             self.state = .broken
-            self.listener.metrics.reasons[Int(AnswerReason.malformedProxyHeader.rawValue)] &+= 1
+            self.listener.metrics.reasons[Int(LocalResponseReason.malformedProxyHeader.rawValue)] &+= 1
             context.close(promise: nil)
         case .complete(let header, let length):
             self.state = .done

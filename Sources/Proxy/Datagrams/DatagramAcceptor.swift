@@ -21,9 +21,9 @@ final class DatagramAcceptor: ConnectionAcceptor {
     /// event loop. Throws ``ListeningSocket/Failure``.
     static func start(
         _ bound: BoundListener,
-        settings: SessionSettings,
-        entrances: [Entrance],
-        alarm: AcceptAlarm
+        settings: UDPSessionSettings,
+        entrances: [ConnectionDispatcher],
+        alarm: AcceptErrorLogger
     ) async throws -> DatagramAcceptor {
         // All sockets are opened before any is used, since the kernel redistributes clients with each new one.
         let sockets = try self.open(bound.socket, count: entrances.count)

@@ -22,12 +22,12 @@ final class DatagramListener: SocketSource, @unchecked Sendable {
     unowned(unsafe) let worker: Worker
     unowned(unsafe) let datagrams: LoopDatagrams
     let listener: LoopListener
-    let outlet: DatagramOutlet
+    let outlet: DatagramReplySocket
     private let isInherited: Bool
-    private let alarm: AcceptAlarm
-    private let firstSettings: SessionSettings
+    private let alarm: AcceptErrorLogger
+    private let firstSettings: UDPSessionSettings
     private var sessions: [DatagramPath: DatagramSession] = [:]
-    private var newcomers = NewcomerQueue()
+    private var newcomers = UnverifiedSessionQueue()
     /// Whether the listener is closing, so only backend responses are still forwarded.
     private var isLeaving = false
     private var isClosed = false
@@ -35,19 +35,19 @@ final class DatagramListener: SocketSource, @unchecked Sendable {
     /// Starts receiving datagrams from a socket, which belongs to the listener from then on.
     init(
         _ listener: LoopListener,
-        settings: SessionSettings,
+        settings: UDPSessionSettings,
         socket: CInt,
         isInherited: Bool,
         on worker: Worker,
         datagrams: LoopDatagrams,
-        alarm: AcceptAlarm
+        alarm: AcceptErrorLogger
     ) {
         let address = ListeningSocket.boundAddress(of: socket)
         let isIPv6 = address?.protocol == .inet6
         self.worker = worker
         self.datagrams = datagrams
         self.listener = listener
-        self.outlet = DatagramOutlet(socket: socket, isIPv6: isIPv6) { [listener] count in
+        self.outlet = DatagramReplySocket(socket: socket, isIPv6: isIPv6) { [listener] count in
             listener.metrics.datagrams.lose(count, .toClient)
         }
         self.isInherited = isInherited
@@ -60,10 +60,10 @@ final class DatagramListener: SocketSource, @unchecked Sendable {
     }
 
     /// The settings of the last reload.
-    var settings: SessionSettings { self.listener.settings.sessions ?? self.firstSettings }
+    var settings: UDPSessionSettings { self.listener.settings.sessions ?? self.firstSettings }
 
     /// The pool of a client's new sessions, as of the last reload; nil when no route matches.
-    func pool(for client: SocketName) -> LoopPool? { self.settings.pool(for: client).map { self.listener.pools[$0] } }
+    func pool(for client: RawSocketAddress) -> LoopPool? { self.settings.pool(for: client).map { self.listener.pools[$0] } }
 
     var sessionCount: Int { self.sessions.count }
 
@@ -103,7 +103,7 @@ final class DatagramListener: SocketSource, @unchecked Sendable {
         pool: LoopPool,
         now: UInt64
     ) -> DatagramSession? {
-        var counted: CountedConnection?
+        var counted: ClientConnectionSlot?
         switch self.enter(path.client.address, arrival, now: now) {
         case .free: break
         case .counted(let connection): counted = connection
@@ -133,7 +133,7 @@ final class DatagramListener: SocketSource, @unchecked Sendable {
         return !self.isClosed
     }
 
-    func lose(_ count: Int, _ loss: DatagramLoss) { self.listener.metrics.datagrams.lose(count, loss) }
+    func lose(_ count: Int, _ loss: DatagramDropReason) { self.listener.metrics.datagrams.lose(count, loss) }
 
     func answered(_ arrival: ReceivedDatagrams) { self.listener.metrics.datagrams.answers.count(arrival) }
 
@@ -148,7 +148,7 @@ final class DatagramListener: SocketSource, @unchecked Sendable {
     func becameProven(_ session: DatagramSession) { self.newcomers.remove(session) }
 
     /// Removes a finished session.
-    func ended(_ session: DatagramSession, _ end: SessionEnd) {
+    func ended(_ session: DatagramSession, _ end: UDPSessionEndReason) {
         self.worker.timers.remove(session)
         self.newcomers.remove(session)
         self.datagrams.loop.keepForThisTurn(session)
@@ -164,7 +164,7 @@ final class DatagramListener: SocketSource, @unchecked Sendable {
     ///
     /// Sessions that still get responses have a grace period, because name servers may return only a subset of the
     /// addresses.
-    func backendMoved(_ backend: BackendShared, now: UInt64) {
+    func backendMoved(_ backend: SharedBackend, now: UInt64) {
         for session in self.sessions.values where session.upstream >= 0 && session.backend?.shared === backend {
             if let address = session.address, !backend.isStill(at: address) {
                 session.leavesAt = min(session.leavesAt, now &+ Self.movingTime)

@@ -13,14 +13,14 @@ extension DatagramSession {
         /// The value is the errno, or 0 on success.
         case sent(CInt)
         /// No backend is available.
-        case nowhere(SessionEnd)
+        case nowhere(UDPSessionEndReason)
     }
 
     /// Sends to the session's backend, failing over to as many others as an HTTP request would try.
     ///
     /// `mayRepeat` allows failed backends to be retried when no other is left. `send` writes to the given socket.
     func deliver(mayRepeat: Bool, now: UInt64, _ send: (CInt) -> CInt) -> Delivery {
-        for _ in 0...Tried.capacity {
+        for _ in 0...TriedIndices.capacity {
             if self.upstream < 0, let end = self.findBackend(mayRepeat: mayRepeat, now: now) { return .nowhere(end) }
             // An ICMP error refers to an earlier datagram; this one has not been sent.
             let code = send(self.upstream)
@@ -58,11 +58,11 @@ extension DatagramSession {
         let shared = backend.shared
         if let address = self.address { shared.failed(at: address) }
         self.refusals += 1
-        guard self.refusals >= min(AddressRound.most, shared.addresses.count) else {
+        guard self.refusals >= min(AddressFailover.most, shared.addresses.count) else {
             self.leaveBackend(now: now)
             return true
         }
-        let reason: AnswerReason = code == ECONNREFUSED ? .connectionRefused : .backendUnreachable
+        let reason: LocalResponseReason = code == ECONNREFUSED ? .connectionRefused : .backendUnreachable
         shared.reachFailed(now: now)
         self.pool.recordFailure(reason, backend: backend)
         backend.counts.retries &+= 1
@@ -119,7 +119,7 @@ extension DatagramSession {
     /// Picks a backend and connects to it.
     ///
     /// Returns the reason on failure, or nil on success.
-    private func findBackend(mayRepeat: Bool, now: UInt64) -> SessionEnd? {
+    private func findBackend(mayRepeat: Bool, now: UInt64) -> UDPSessionEndReason? {
         var mayRepeat = mayRepeat && !self.tried.isEmpty
         while true {
             switch self.pool.acquire(key: self.key, tried: self.tried, now: now) {
@@ -152,7 +152,7 @@ extension DatagramSession {
     private func connect(_ backend: LoopBackend) throws(DatagramSocket.Failure) {
         let shared = backend.shared
         var failure: DatagramSocket.Failure?
-        for address in shared.addresses.prefix(AddressRound.most) {
+        for address in shared.addresses.prefix(AddressFailover.most) {
             do throws(DatagramSocket.Failure) {
                 try self.connect(to: address)
                 shared.use(address)
@@ -183,6 +183,6 @@ extension DatagramSession {
 
     /// The key for hash algorithms: the client's address, whatever the pool's `hash_key` is, since a datagram has nothing else.
     private var key: UInt64 {
-        if case .none = self.pool.settings.hashKey { 0 } else { HashSource.clientKey(self.path.client.address) }
+        if case .none = self.pool.settings.hashKey { 0 } else { HashKeySource.clientKey(self.path.client.address) }
     }
 }

@@ -38,9 +38,9 @@ final class DatagramSession: SocketSource {
     var retries = 0
 
     /// The session's slot in `client_limit`, if one is set.
-    var counted: CountedConnection?
+    var counted: ClientConnectionSlot?
 
-    var course: SessionCourse
+    var course: UDPSessionProgress
     private let began: UInt64
     private var requestBytes: UInt64 = 0
     private var answerBytes: UInt64 = 0
@@ -56,7 +56,7 @@ final class DatagramSession: SocketSource {
         self.path = path
         self.listener = listener
         self.pool = pool
-        self.course = SessionCourse(responses: listener.settings.responses)
+        self.course = UDPSessionProgress(responses: listener.settings.responses)
         self.began = now
     }
 
@@ -121,7 +121,7 @@ final class DatagramSession: SocketSource {
     }
 
     /// Ends the session at its backend and its listener; further calls do nothing.
-    func end(_ end: SessionEnd, now: UInt64) {
+    func end(_ end: UDPSessionEndReason, now: UInt64) {
         guard !self.isEnded else { return }
         self.isEnded = true
         self.leaveBackend(now: now)
@@ -131,10 +131,10 @@ final class DatagramSession: SocketSource {
         self.listener.ended(self, end)
     }
 
-    private func log(_ end: SessionEnd, now: UInt64) {
+    private func log(_ end: UDPSessionEndReason, now: UInt64) {
         let worker = self.listener.worker
         guard let log = worker.accessLog else { return }
-        let record = SessionRecord(
+        let record = UDPSessionLogRecord(
             client: self.path.client.addressText,
             listener: self.listener.listener.name,
             pool: self.pool,

@@ -25,11 +25,11 @@ final class LoopDatagrams {
     /// Starts receiving a listener's datagrams on this loop; the socket belongs to the listener from then on.
     func begin(
         _ listener: LoopListener,
-        settings: SessionSettings,
+        settings: UDPSessionSettings,
         socket: CInt,
         isInherited: Bool,
         on worker: Worker,
-        alarm: AcceptAlarm
+        alarm: AcceptErrorLogger
     ) -> DatagramListener {
         let begun = DatagramListener(
             listener,
@@ -63,7 +63,7 @@ final class LoopDatagrams {
     }
 
     /// Notifies the listeners that a backend resolves to new addresses.
-    func backendMoved(_ backend: BackendShared, now: UInt64) {
+    func backendMoved(_ backend: SharedBackend, now: UInt64) {
         for listener in self.listeners { listener.backendMoved(backend, now: now) }
     }
 

@@ -15,7 +15,7 @@ struct Attempt: ~Copyable {
     /// Buffered response bytes that form an incomplete head or line.
     var tail: ByteBuffer?
     /// How far an incomplete head was scanned.
-    var progress = HeadProgress()
+    var progress = HeadScanProgress()
 
     init(_ lease: consuming Lease) { self.lease = lease }
 
@@ -48,6 +48,6 @@ struct Attempt: ~Copyable {
     /// `rest` is the data already received after `head`.
     consuming func leave(_ head: ResponseHead, rest: ByteBuffer, now: UInt64) {
         guard let connection = self.connection else { return }
-        connection.leave(UnwantedAnswer(head), rest: rest, self.lease, now: now)
+        connection.leave(ResponseDrainer(head), rest: rest, self.lease, now: now)
     }
 }

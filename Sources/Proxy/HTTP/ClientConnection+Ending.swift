@@ -30,13 +30,13 @@ extension ClientConnection {
         guard self.closing == .writing else { return }
         self.closing = .lingering
         let now = self.worker.now
-        self.arm(.closing, now: now, after: self.unwantedInput?.pause ?? UnwantedInput.lingerTime)
+        self.arm(.closing, now: now, after: self.unwantedInput?.pause ?? LingeringInput.lingerTime)
         self.unwantedInput?.waitBegan(now: now)
     }
 
     /// Discards input received after the last response.
     func discard(_ bytes: ByteBuffer) {
-        let input = self.unwantedInput ?? UnwantedInput()
+        let input = self.unwantedInput ?? LingeringInput()
         self.unwantedInput = input
         let (now, wasBody) = (self.worker.now, input.isBody)
         guard input.discard(bytes, now: now) else {
@@ -48,7 +48,7 @@ extension ClientConnection {
     }
 
     /// Closes the connection immediately, even in the middle of a response.
-    func abort(_ reason: AnswerReason) {
+    func abort(_ reason: LocalResponseReason) {
         if let exchange = self.exchange { exchange.abort(reason, now: self.worker.now) } else { self.cutOff() }
     }
 

@@ -5,7 +5,7 @@ import NIOCore
 import Routing
 
 /// I/O: events from the underlying ``Connection``, and calls to it.
-extension ClientConnection: ConnectionUser {
+extension ClientConnection: ConnectionDelegate {
     /// Starts serving requests on a connection.
     func begin(on connection: Connection) {
         self.connection = connection
@@ -30,8 +30,8 @@ extension ClientConnection: ConnectionUser {
 
     func told(_ event: Any) {
         switch event {
-        case let header as ProxyHeader: self.clientIntroduced(header)
-        case let fault as DownstreamStream.Fault: self.streamFailed(fault)
+        case let header as ProxyProtocolHeader: self.clientIntroduced(header)
+        case let fault as DownstreamStream.MalformedRequest: self.streamFailed(fault)
         default: break
         }
     }
@@ -73,7 +73,7 @@ extension ClientConnection: ConnectionUser {
     func enqueue(_ bytes: ByteBuffer) { self.connection?.enqueue(bytes) }
 
     /// Sends as much of a file range as the connection accepts.
-    func send(_ file: OpenFile, _ part: Range<Int>) -> Connection.FileSending {
+    func send(_ file: OpenFile, _ part: Range<Int>) -> Connection.SendFileResult {
         let sending = self.connection?.send(file, part) ?? .full
         self.lookAtRoom()
         return sending
@@ -89,7 +89,7 @@ extension ClientConnection: ConnectionUser {
     }
 
     /// Handles a malformed request or body on an HTTP/2 or HTTP/3 stream.
-    func streamFailed(_ fault: DownstreamStream.Fault) {
+    func streamFailed(_ fault: DownstreamStream.MalformedRequest) {
         guard self.closing == .no else { return }
         self.input.bytes = nil
         if let exchange = self.exchange {

@@ -26,13 +26,13 @@ extension ClientConnection {
     }
 
     /// Takes the client's address from the PROXY header, and starts the TLS handshake that follows it.
-    func clientIntroduced(_ header: ProxyHeader) {
+    func clientIntroduced(_ header: ProxyProtocolHeader) {
         if let tls = self.tls { self.beginHandshake(tls, now: self.worker.now) }
         self.setOrigin(introduction: header)
         self.clientAddress = self.client.text
     }
 
-    private func setOrigin(introduction: ProxyHeader?) {
+    private func setOrigin(introduction: ProxyProtocolHeader?) {
         self.origin = ClientOrigin(self.client, introduction: introduction, at: self.listener)
         if let origin = self.origin { self.client = origin.peer }
     }
@@ -64,7 +64,7 @@ extension ClientConnection {
         let now = self.worker.now
         self.idleSince = now
         self.arm(.nextRequest, now: now, after: self.listener.settings.headTimeout)
-        if agreed == "h2" { HTTP2Beginning.change(self) }
+        if agreed == "h2" { HTTP2Handover.change(self) }
     }
 
     func endHandshake(_ failure: HandshakeFailure) {

@@ -38,7 +38,7 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
         /// Unprocessed bytes: an incomplete head, a body that has no backend yet, or pipelined requests.
         var bytes: ByteBuffer?
         /// How far an incomplete head was scanned.
-        var progress = HeadProgress()
+        var progress = HeadScanProgress()
         /// Whether processing is blocked on something other than more input, such as a backend connection.
         var isStalled = false
         /// Whether the client has half-closed the connection.
@@ -51,8 +51,8 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
 
     private enum HeadResult {
         case incomplete
-        case began(length: Int, Destination)
-        case refused(AnswerReason)
+        case began(length: Int, RequestDestination)
+        case refused(LocalResponseReason)
     }
 
     let worker: Worker
@@ -87,11 +87,11 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
     /// Set if the connection has a PROXY header or comes from a trusted proxy.
     var origin: ClientOrigin?
     /// The backend connections dedicated to this connection's clients.
-    var announced = AnnouncedClients()
+    var announced = PerClientUpstreams()
 
     var closing = Closing.no
     /// Discards input after the last response; nil until then.
-    var unwantedInput: UnwantedInput?
+    var unwantedInput: LingeringInput?
     private(set) var purpose = DeadlinePurpose.nextRequest
     /// When the connection became idle, in monotonic nanoseconds.
     var idleSince: UInt64 = 0
@@ -119,7 +119,7 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
     }
 
     /// The TLS details of this connection or the stream's parent, if any.
-    var clientTLS: (any ClientSecurity)? { self.tls ?? self.stream?.peer.tls }
+    var clientTLS: (any ClientTLSInfo)? { self.tls ?? self.stream?.peer.tls }
 
     /// Whether to close after the next response, due to shutdown, listener removal or a change of trusted client
     /// certificates.
@@ -196,7 +196,7 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
             return false
         case .refused(let reason):
             self.input.bytes = bytes
-            if !HTTP2Beginning.isSeen(by: self) { self.refuse(reason, bytes, now: now) }
+            if !HTTP2Handover.isSeen(by: self) { self.refuse(reason, bytes, now: now) }
             return false
         case .began(let length, let destination):
             bytes.moveReaderIndex(forwardBy: length)
@@ -212,7 +212,7 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
         guard self.input.progress.mayBeComplete(raw, limits: limits) else { return .incomplete }
         switch self.worker.parser.parseRequest(raw, limits: limits) {
         case .incomplete: return .incomplete
-        case .failed(let error): return .refused(AnswerReason(error))
+        case .failed(let error): return .refused(LocalResponseReason(error))
         case .complete(let length):
             return .began(length: length, self.takeExchange().begin(raw, now: now))
         }
@@ -221,7 +221,7 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
     /// Rejects an invalid request.
     ///
     /// `head` is whatever was received of it.
-    func refuse(_ reason: AnswerReason, _ head: ByteBuffer = ByteBuffer(), now: UInt64) {
+    func refuse(_ reason: LocalResponseReason, _ head: ByteBuffer = ByteBuffer(), now: UInt64) {
         self.takeExchange().refuse(reason, head, now: now)
     }
 
@@ -336,7 +336,7 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
 
     override func deadlineReached(now: UInt64) {
         switch self.purpose {
-        case .nextRequest, .closing: if !SlowClient.isStillWriting(self, now: now) { self.closeNow() }
+        case .nextRequest, .closing: if !SlowClientGuard.isStillWriting(self, now: now) { self.closeNow() }
         case .handshake: self.endHandshake(.timeout)
         case .head: self.refuse(.headTimeout, now: now)
         case .exchange: self.exchange?.deadlineReached(now: now)

@@ -1,7 +1,7 @@
 /// Enforces a minimum average transfer rate over the time spent waiting for the client.
 ///
 /// Otherwise a client that trickles bytes could hold a connection and a backend forever.
-struct ClientPace {
+struct MinimumRateTracker {
     /// The minimum rate in bytes per second.
     private let rate: UInt64
     /// The initial grace period in nanoseconds.

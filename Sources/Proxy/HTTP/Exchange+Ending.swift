@@ -8,7 +8,7 @@ import Routing
 /// The exchange may be reused immediately afterwards.
 extension Exchange {
     /// Responds to an invalid request with an error.
-    func refuse(_ reason: AnswerReason, _ head: ByteBuffer, now: UInt64) {
+    func refuse(_ reason: LocalResponseReason, _ head: ByteBuffer, now: UInt64) {
         self.method = .other
         self.requestBody = BodyReader(RequestFraming.none)
         self.machine.requestBegan(isIdempotent: false, hasBody: true, keepAlive: false, isHTTP10: false)
@@ -25,14 +25,14 @@ extension Exchange {
     /// Sends an error response and ends the exchange.
     ///
     /// `retryAfter` is in seconds; nil uses the reason's default.
-    func answer(_ reason: AnswerReason, retryAfter: Int? = nil, now: UInt64) {
+    func answer(_ reason: LocalResponseReason, retryAfter: Int? = nil, now: UInt64) {
         self.leaveBackends()
-        self.write(OwnAnswer(reason, retryAfter: retryAfter ?? reason.retryAfter, for: self))
+        self.write(LocalResponse(reason, retryAfter: retryAfter ?? reason.retryAfter, for: self))
         self.finish(reason, now: now)
     }
 
     /// Sends an error response, or aborts the client connection if the response has already started.
-    func giveUp(_ reason: AnswerReason, now: UInt64) {
+    func giveUp(_ reason: LocalResponseReason, now: UInt64) {
         if self.machine.response == .pending, reason.status != 0 {
             self.answer(reason, now: now)
         } else {
@@ -41,7 +41,7 @@ extension Exchange {
     }
 
     /// Ends the exchange and its client's connection.
-    func abort(_ reason: AnswerReason, now: UInt64) {
+    func abort(_ reason: LocalResponseReason, now: UInt64) {
         let connection = self.connection
         let isPartial = self.machine.response == .receivingBody
         // Only a reset signals that a close-delimited body is truncated (RFC 9112 section 8).
@@ -52,7 +52,7 @@ extension Exchange {
     }
 
     /// Ends the exchange without closing the client connection.
-    func breakOff(_ reason: AnswerReason?, now: UInt64) {
+    func breakOff(_ reason: LocalResponseReason?, now: UInt64) {
         let connection = self.connection
         self.leaveBackends()
         self.machine.aborted()

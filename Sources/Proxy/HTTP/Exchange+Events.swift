@@ -26,11 +26,11 @@ extension Exchange {
 
     func upstreamConnectFailed(error: any Error) {
         let now = self.worker.now
-        if case StreamFailure.refused = error, let pool = self.pool {
+        if case HTTP2BackendError.refused = error, let pool = self.pool {
             // The HTTP/2 connection was established, and ended just before this exchange got its stream.
             self.proceed(Failover.attemptFailed(self, .refused, pool: pool, now: now), now: now)
         } else {
-            self.proceed(Failover.connectFailed(self, AnswerReason(connectError: error), now: now), now: now)
+            self.proceed(Failover.connectFailed(self, LocalResponseReason(connectError: error), now: now), now: now)
         }
     }
 
@@ -130,7 +130,7 @@ extension Exchange {
     ///
     /// Returns false if the client was disconnected as too slow.
     func clientWritabilityChanged(now: UInt64) -> Bool {
-        guard SlowClient.keepsReading(self, now: now) else { return false }
+        guard SlowClientGuard.keepsReading(self, now: now) else { return false }
         if self.connection.isWritable {
             self.extras?.compressed?.clientResumed()
             if self.isClientWritable { self.upstream?.resumeReading() }

@@ -20,7 +20,7 @@ extension Exchange {
     }
 
     /// The request's identity headers, or nil if the listener has none.
-    var proven: ProvenFields? { self.identity.fields ?? self.connection.listener.proven }
+    var proven: IdentityHeaders? { self.identity.fields ?? self.connection.listener.proven }
 
     var bodySizeMax: UInt64 { self.route?.bodySizeMax ?? self.connection.listener.settings.bodySizeMax }
 
@@ -45,7 +45,7 @@ extension Exchange {
     }
 
     /// A hash of the client and path, which lets passive health checks tell one failing request from many.
-    var requestMark: UInt64 { RequestMark.make(client: self.connection.client.address, head: self.requestHead) }
+    var requestMark: UInt64 { RequestFingerprint.make(client: self.connection.client.address, head: self.requestHead) }
 
     /// Sets the exchange's pool.
     ///
@@ -66,7 +66,7 @@ extension Exchange {
         set { self.attempt?.connection = newValue }
     }
 
-    func isInFlight(at backend: BackendShared) -> Bool { self.attempt != nil && self.backend?.shared === backend }
+    func isInFlight(at backend: SharedBackend) -> Bool { self.attempt != nil && self.backend?.shared === backend }
 
     /// Whether part of a response head has arrived.
     var hasAnswerBegun: Bool { self.attempt?.tail != nil }
@@ -78,7 +78,7 @@ extension Exchange {
     }
 
     /// Queues a local response.
-    func write(_ answer: OwnAnswer) {
+    func write(_ answer: LocalResponse) {
         self.record.status = answer.status
         self.write(answer.bytes)
     }

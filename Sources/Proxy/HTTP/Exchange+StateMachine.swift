@@ -54,7 +54,7 @@ struct ExchangeStateMachine {
     /// How an attempt failed before any response bytes arrived.
     enum AttemptFailure: Equatable {
         /// Connecting failed, so nothing was sent.
-        case connect(AnswerReason)
+        case connect(LocalResponseReason)
         /// The connection ended after the request, or a part of it, was sent.
         case closed
         /// The backend reset the stream but kept the multiplexed connection open.
@@ -72,7 +72,7 @@ struct ExchangeStateMachine {
         /// Send the request again to a backend that was not tried yet.
         case retryElsewhere
         /// Send an error response.
-        case answer(AnswerReason)
+        case answer(LocalResponseReason)
     }
 
     enum ResponseHeadAction: Equatable {

@@ -52,7 +52,7 @@ final class Exchange {
     var isFreshRequired = false
     private(set) var hashKey: UInt64 = 0
     /// The request's sticky session; nil in pools without sticky cookies.
-    var session: Session?
+    var session: SessionAffinity?
 
     // The response.
     var answerBody = BodyReader(RequestFraming.none)
@@ -82,7 +82,7 @@ final class Exchange {
     /// Processes a parsed request head and returns its destination.
     ///
     /// `raw` is valid only during this call.
-    func begin(_ raw: UnsafeRawBufferPointer, now: UInt64) -> Destination {
+    func begin(_ raw: UnsafeRawBufferPointer, now: UInt64) -> RequestDestination {
         let head = self.parser.request
         self.method = head.method
         self.isHTTP10 = head.minorVersion == 0
@@ -98,15 +98,15 @@ final class Exchange {
         let (connection, listener) = (self.connection, self.connection.listener)
         if let origin = connection.origin { connection.identifyClient(raw, from: origin) }
         self.noteVersion(raw)
-        if let traces = listener.settings.traces { self.span = Spans.begin(for: self, raw, by: traces) }
+        if let traces = listener.settings.traces { self.span = ExchangeTracing.begin(for: self, raw, by: traces) }
         guard listener.settings.signIns == nil else {
-            return SignInCookies.takeOut(of: self, raw) { self.admitAndLog($0, at: listener, now: now) }
+            return OIDCCookies.takeOut(of: self, raw) { self.admitAndLog($0, at: listener, now: now) }
         }
         return self.admitAndLog(raw, at: listener, now: now)
     }
 
     @inline(__always)
-    private func admitAndLog(_ raw: UnsafeRawBufferPointer, at listener: LoopListener, now: UInt64) -> Destination {
+    private func admitAndLog(_ raw: UnsafeRawBufferPointer, at listener: LoopListener, now: UInt64) -> RequestDestination {
         let destination = self.admit(raw, now: now)
         if let log = self.worker.accessLog, listener.isLogged {
             self.logLine = Accounting.beginLine(of: self, raw, in: log)
@@ -115,7 +115,7 @@ final class Exchange {
     }
 
     /// Checks the listener's bans and limits, then routes the request.
-    private func admit(_ raw: UnsafeRawBufferPointer, now: UInt64) -> Destination {
+    private func admit(_ raw: UnsafeRawBufferPointer, now: UInt64) -> RequestDestination {
         let (connection, listener) = (self.connection, self.connection.listener)
         // ACME challenges bypass all limits, or certificate issuance would fail.
         if let answer = listener.settings.challenges?.answer(to: self.view(raw).path) {
@@ -123,9 +123,9 @@ final class Exchange {
         }
         if let ban = listener.settings.bans?.refusal(of: connection.client.address, now: now) {
             if ban.reason != .banned { self.suspectByAddress() }
-            return self.prepare(for: .refusal(Refusal(ban.reason, retryAfter: ban.retryAfter)), raw)
+            return self.prepare(for: .refusal(RequestRejection(ban.reason, retryAfter: ban.retryAfter)), raw)
         }
-        var search = RouteSearch(body: self.requestBody.isComplete ? .unusable : .unread)
+        var search = RoutingContext(body: self.requestBody.isComplete ? .unusable : .unread)
         if let gate = listener.settings.gate {
             let verdict = self.ask(gate, raw, now: now)
             if let refusal = verdict.refusal {
@@ -135,7 +135,7 @@ final class Exchange {
             search.postponed = verdict.postponed
         }
         if Admission.isMisdirected(self.parser.request.host.slice(of: raw), on: connection.stream) {
-            return self.prepare(for: .refusal(Refusal(.misdirected)), raw)
+            return self.prepare(for: .refusal(RequestRejection(.misdirected)), raw)
         }
         if listener.settings.signIns != nil, let step = self.takeSignInStep(raw) { return self.prepare(for: step, raw) }
         return self.findRoute(raw, search)
@@ -144,7 +144,7 @@ final class Exchange {
     // MARK: Route
 
     /// Matches the request to a route and prepares its destination.
-    func findRoute(_ raw: UnsafeRawBufferPointer, _ search: RouteSearch) -> Destination {
+    func findRoute(_ raw: UnsafeRawBufferPointer, _ search: RoutingContext) -> RequestDestination {
         let (listener, budget) = (self.connection.listener, self.worker.scanBudget)
         let request = self.view(raw)
         budget.renew(used: search.cost)
@@ -156,7 +156,7 @@ final class Exchange {
         case .otherPath(let spelling):
             var search = search
             search.cost = budget.used
-            return ChangedHead.use(spelling, for: self, raw) { self.findRoute($0, search) }
+            return EditedRequestHead.use(spelling, for: self, raw) { self.findRoute($0, search) }
                 ?? self.prepare(for: self.refuseUnclear(request), raw)
         }
     }
@@ -165,22 +165,22 @@ final class Exchange {
     ///
     /// `token` is the value of the token query parameter, if any.
     private func destination(
-        by found: FoundRoute,
-        _ search: RouteSearch,
+        by found: RouteMatchResult,
+        _ search: RoutingContext,
         _ token: [UInt8]?,
         _ raw: UnsafeRawBufferPointer
-    ) -> Destination {
+    ) -> RequestDestination {
         let listener = self.connection.listener
         if found.isMatch {
             listener.routeCounts.count(found.place)
-            if self.span != nil { Spans.follow(self, by: found.place) }
+            if self.span != nil { ExchangeTracing.follow(self, by: found.place) }
             if listener.proven != nil { self.hideHostScopedIdentity(raw, routeAt: found.place) }
         }
         switch found.target {
         case .pool(let index):
             if let refusal = self.refusal(by: search.postponed, raw) { return .refusal(refusal) }
             self.usePool(listener.pools[index])
-            return .pool(Forwarding())
+            return .pool(ForwardingOptions())
         case .none: return self.refusal(by: search.postponed, raw).map { .refusal($0) } ?? .nobody(.noRoute)
         case .actions(let index, let group):
             return self.follow(listener.settings.router.actions(index, group: group), search, token, raw)
@@ -192,7 +192,7 @@ final class Exchange {
     /// Finishes the work that needs the raw head.
     ///
     /// This may replace a pool with a local response.
-    func prepare(for destination: Destination, _ raw: UnsafeRawBufferPointer) -> Destination {
+    func prepare(for destination: RequestDestination, _ raw: UnsafeRawBufferPointer) -> RequestDestination {
         var destination = destination
         if case .pool(let forwarding) = destination, let pool = self.pool {
             destination = self.rewrite(raw, for: pool, forwarding)
@@ -210,18 +210,18 @@ final class Exchange {
     // MARK: Rewrite
 
     /// Rewrites the head for the pool, or returns another destination if the request must not be forwarded.
-    private func rewrite(_ raw: UnsafeRawBufferPointer, for pool: LoopPool, _ routed: Forwarding) -> Destination {
+    private func rewrite(_ raw: UnsafeRawBufferPointer, for pool: LoopPool, _ routed: ForwardingOptions) -> RequestDestination {
         let upgrade = self.parser.request.hasUpgrade ? Tunnel.wantedProtocol(of: self, raw) : nil
         if let upgrade {
             self.useExtras().upgrade = upgrade
             self.machine.protocolWanted()
         } else if Tunnel.isNeeded(by: self) {
-            return .refusal(Refusal(.notImplemented))
+            return .refusal(RequestRejection(.notImplemented))
         }
         let maxForwards: UInt64?
         switch HopLimits.verdict(on: self.parser, raw, HopLimits.mark(of: self, pool)) {
         case .forwarded(let left): maxForwards = left
-        case .looping: return .refusal(Refusal(.proxyLoopDetected))
+        case .looping: return .refusal(RequestRejection(.proxyLoopDetected))
         case .answered(let answer): return .answer(answer)
         }
         if case .none = pool.settings.hashKey {
@@ -229,15 +229,15 @@ final class Exchange {
         } else {
             self.hashKey = pool.settings.hashKey.key(self.view(raw))
         }
-        self.session = pool.roster.sticky.map { Session(of: self.view(raw), in: $0, of: pool) }
+        self.session = pool.roster.sticky.map { SessionAffinity(of: self.view(raw), in: $0, of: pool) }
         var forwarding = routed
         if let proven = self.proven { forwarding.changes = self.changes(telling: proven, raw) }
         forwarding.answersExpect = self.parser.request.expectsContinue && RequestBuffering.holdsBody(of: self, pool)
         if self.parser.request.logsInConnection { self.useExtras().logsInConnection = true }
         self.requestHead = RequestWriter.write(self, raw, pool, forwarding, upgrade: upgrade, maxForwards: maxForwards)
-        if self.answerRules?.compression != nil { Compressing.restoreTags(of: self, raw) }
+        if self.answerRules?.compression != nil { CompressionFilter.restoreTags(of: self, raw) }
         if self.parser.request.framing == .chunked { self.expectTrailers(raw, for: pool) }
-        if let plan = Retrying.plan(for: self, pool) {
+        if let plan = RetryHandler.plan(for: self, pool) {
             self.machine.follow(plan.rules)
             pool.retryBudget.requestBegan(now: self.record.started)
         }
@@ -251,7 +251,7 @@ final class Exchange {
     // MARK: Pick
 
     /// Sends the request to its destination, once the raw head is no longer needed.
-    func start(_ destination: Destination, now: UInt64) {
+    func start(_ destination: RequestDestination, now: UInt64) {
         switch destination {
         case .pool(let forwarding): if let pool = self.pool { self.start(in: pool, forwarding, now: now) }
         case .answer(let answer): self.answer(answer, now: now)
@@ -270,7 +270,7 @@ final class Exchange {
         }
     }
 
-    private func start(in pool: LoopPool, _ forwarding: Forwarding, now: UInt64) {
+    private func start(in pool: LoopPool, _ forwarding: ForwardingOptions, now: UInt64) {
         if let length = self.requestBody.announcedLength, length > self.bodySizeMax {
             return self.answer(.bodyTooLarge, now: now)
         }
@@ -288,7 +288,7 @@ final class Exchange {
     }
 
     /// Sends the request to a backend, or queues it, or fails with `reason` if no backend is left.
-    func pick(from pool: LoopPool, orAnswer reason: AnswerReason = .noBackend, now: UInt64) {
+    func pick(from pool: LoopPool, orAnswer reason: LocalResponseReason = .noBackend, now: UInt64) {
         // New requests join the back of the queue; a retry has already waited.
         if self.tried.isEmpty, pool.hasWaiting {
             if let lease = self.acquireReserved(from: pool, now: now) {
@@ -329,9 +329,9 @@ final class Exchange {
         var bytes = arrived
         if self.extras != nil, !Hedge.decide(self, by: &bytes, from: upstream) { return }
         let (pool, now) = (upstream.pool, self.worker.now)
-        switch AnswerReader.read(self, &bytes, pool: pool, now: now) {
+        switch ResponseReader.read(self, &bytes, pool: pool, now: now) {
         case .unwanted(let other):
-            Retrying.leaveAnswer(bytes, of: self, pool: pool, now: now)
+            RetryHandler.leaveAnswer(bytes, of: self, pool: pool, now: now)
             self.send(other, of: pool, now: now)
         case .replaced(let lines): self.replaceAnswer(keeping: lines, rest: bytes, pool: pool, now: now)
         case .unfit(let reason): self.giveUp(reason, now: now)
@@ -355,10 +355,10 @@ final class Exchange {
     /// Ends the exchange after a complete response; it must not be touched afterwards.
     ///
     /// `reason` is set if Apus ended it with an error. `isClean` allows the backend connection to be reused.
-    func finish(_ reason: AnswerReason?, isClean: Bool = false, now: UInt64) {
+    func finish(_ reason: LocalResponseReason?, isClean: Bool = false, now: UInt64) {
         let connection = self.connection
         // Drain the rest of the upload so that the client can read the response.
-        if self.machine.request == .receivingBody { connection.unwantedInput = UnwantedInput(restOf: self) }
+        if self.machine.request == .receivingBody { connection.unwantedInput = LingeringInput(restOf: self) }
         let action = self.machine.responseEnded(unreadBytes: (connection.input.bytes?.readableBytes ?? 0) > 0)
         let attempt = self.attempt.take()
         self.close(reason, now: now)
@@ -368,9 +368,9 @@ final class Exchange {
     }
 
     /// Releases the exchange's resources and records it in metrics and logs.
-    func close(_ reason: AnswerReason?, now: UInt64) {
+    func close(_ reason: LocalResponseReason?, now: UInt64) {
         self.worker.exchangeCount -= 1
-        let trace = self.span == nil ? nil : Spans.close(self, reason)
+        let trace = self.span == nil ? nil : ExchangeTracing.close(self, reason)
         let extras = self.extras.take()
         extras?.release(on: self.worker)
         self.route = nil

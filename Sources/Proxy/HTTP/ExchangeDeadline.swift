@@ -7,7 +7,7 @@ enum ExchangeDeadline {
     /// Returns the timeout for the current state, in nanoseconds.
     static func time(of exchange: Exchange, _ pool: LoopPool) -> UInt64 {
         switch (exchange.machine.response, exchange.machine.request) {
-        case (.pending, .complete): Retrying.answerTimeout(for: exchange, pool)
+        case (.pending, .complete): RetryHandler.answerTimeout(for: exchange, pool)
         case (.pending, _) where exchange.upstream?.isWritable != false: exchange.bodyTimeout
         // An HTTP/2 client that has half-closed its connection sends no window updates, so use the idle timeout.
         case (.tunnel, _) where exchange.connection.stream?.isConnectionFinished != true:
@@ -21,11 +21,11 @@ enum ExchangeDeadline {
         if exchange.awaitsDisk { return .giveUp(.responseTimeout) }
         if exchange.isWaiting { return .giveUp(exchange.reasonOfWaiting) }
         if exchange.machine.isTunnel {
-            return SlowClient.isStillWriting(exchange.connection, now: now) ? .wait : .finish(.tunnelIdle)
+            return SlowClientGuard.isStillWriting(exchange.connection, now: now) ? .wait : .finish(.tunnelIdle)
         }
         if exchange.machine.response == .receivingBody {
             if !exchange.connection.isWritable {
-                return SlowClient.isStillReading(exchange.connection, now: now) ? .wait : .giveUp(.clientStalled)
+                return SlowClientGuard.isStillReading(exchange.connection, now: now) ? .wait : .giveUp(.clientStalled)
             }
             // A response without Content-Length may be an idle event stream, which is not a backend failure.
             let isFailure = exchange.answerBody.announcedLength != nil
@@ -34,6 +34,6 @@ enum ExchangeDeadline {
         if exchange.machine.request == .receivingBody, exchange.upstream?.isWritable != false {
             return .giveUp(.bodyTimeout)
         }
-        return Retrying.attemptIsLate(exchange, now: now) ?? Failover.backendFailed(exchange, .responseTimeout)
+        return RetryHandler.attemptIsLate(exchange, now: now) ?? Failover.backendFailed(exchange, .responseTimeout)
     }
 }

@@ -10,15 +10,15 @@ import Routing
 /// anything else is passed as an argument.
 final class ExchangeExtras {
     /// The route's templates rendered for this request, if it has any.
-    var written: RouteTemplates.Written?
+    var written: RouteTemplates.Expansion?
     /// Request data for error pages, or nil if the forwarded head is enough.
-    var notes: AnswerNotes?
+    var notes: ErrorPageContext?
     var file: FileBody?
     var compressed: CompressedBody?
     /// The client's `If-None-Match` value, if it was rewritten for the backend; see ``EncodedTag``.
     var knownTags: [UInt8]?
     /// Set while the request is suspended before a backend is picked.
-    var pause: Pause?
+    var pause: Suspension?
     /// The number of body bytes inspected but not yet forwarded.
     var waitingBytes = 0
     /// Whether the request uses connection-based authentication, such as NTLM.
@@ -26,34 +26,34 @@ final class ExchangeExtras {
     /// The copy being built for the mirror pool.
     var mirror: MirrorCopy?
     /// Why the request or the backend's response was rejected.
-    var fault: AnswerFault?
+    var fault: InvalidResponseError?
     /// The failed backends and their reasons, for the access log.
     var failedAttempts = ""
     /// The access log that this exchange's line was started for, if a reload has replaced it.
     var accessLog: LoopAccessLog?
     /// Tracks the client's upload rate, if a minimum applies.
-    var pace: ClientPace?
+    var pace: MinimumRateTracker?
     /// Tracks the client's download rate once it causes back-pressure, if a minimum applies.
-    var readingPace: ClientPace?
+    var readingPace: MinimumRateTracker?
     /// The first attempt of a hedged request (``Hedge``).
     var earlier: Attempt?
     /// Whether two backends have the request.
     var isHedged: Bool { self.earlier != nil }
     /// Set while the exchange waits for a backend to recover, including its repeated picks.
-    var awaited: Exchange.AwaitedReturn?
+    var awaited: Exchange.RecoveryWait?
     /// Why earlier attempts failed before the request was queued.
-    var reasonBefore: AnswerReason?
+    var reasonBefore: LocalResponseReason?
     var slots = RequestSlots()
     /// The client as identified by each `ban` rule.
-    var suspects: [Suspect] = []
+    var suspects: [BanCandidate] = []
     /// Whether the request had an invalid password or token.
     var hasFailedToSignIn = false
     /// The requested upgrade protocol, in the client's spelling.
     var upgrade: [UInt8]?
     /// The names of hop-by-hop response trailers, which are not forwarded.
-    var responseHopNames = FieldNames()
+    var responseHopNames = HeaderNameSet()
     /// The names of hop-by-hop and identity trailers of the request, which are not forwarded.
-    var requestHopNames = FieldNames()
+    var requestHopNames = HeaderNameSet()
 
     /// The memory charged to the event loop's buffer limit, in bytes.
     var heldBytes: Int {
@@ -68,7 +68,7 @@ final class ExchangeExtras {
     }
 
     /// Moves the body inspector out, so that appending to it does not trigger copy-on-write.
-    func takeHeldBody() -> HeldBody? {
+    func takeHeldBody() -> RoutingBodyInspector? {
         guard case .route(let held)? = self.pause else { return nil }
         self.pause = nil
         return held
@@ -76,13 +76,13 @@ final class ExchangeExtras {
 }
 
 /// The reason a request is suspended before a backend is picked, with the state needed to resume it.
-enum Pause {
+enum Suspension {
     /// Routing depends on the request body.
-    case route(HeldBody)
+    case route(RoutingBodyInspector)
     /// Authentication is in progress.
-    case authentication(UnprovenRequest)
+    case authentication(SuspendedAuthRequest)
     /// A static file lookup is in progress.
-    case file(FileRequest)
+    case file(SuspendedFileRequest)
     /// The pool buffers whole request bodies.
     case body(BodyReader)
 
@@ -99,7 +99,7 @@ enum Pause {
     }
 
     /// The request that waits for an asynchronous result, or nil if it waits for its body.
-    var request: HeldRequest? {
+    var request: SuspendedRequest? {
         switch self {
         case .authentication(let held): held
         case .file(let held): held

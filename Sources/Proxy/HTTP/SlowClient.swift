@@ -3,13 +3,13 @@ import NIOCore
 import Routing
 
 /// Detects clients that transfer just enough data to evade timeouts (Slowloris and slow-read attacks).
-enum SlowClient {
+enum SlowClientGuard {
     /// Returns false if `received`, the body size so far, is below the minimum rate.
     static func keepsSending(_ exchange: Exchange, _ received: UInt64, now: UInt64) -> Bool {
         let rate = exchange.connection.listener.settings.minRate
         guard rate > 0 else { return true }
         let extras = exchange.useExtras()
-        var pace = extras.pace ?? ClientPace(rate: rate, grace: exchange.bodyTimeout)
+        var pace = extras.pace ?? MinimumRateTracker(rate: rate, grace: exchange.bodyTimeout)
         pace.waitEnded(now: now)
         if exchange.upstream?.isWritable != false { pace.waitBegan(now: now) }
         extras.pace = pace
@@ -24,7 +24,7 @@ enum SlowClient {
         let rate = connection.listener.settings.minRate
         guard rate > 0, exchange.machine.response == .receivingBody else { return true }
         let extras = exchange.useExtras()
-        var pace = extras.readingPace ?? ClientPace(rate: rate, grace: connection.listener.settings.idleTimeout)
+        var pace = extras.readingPace ?? MinimumRateTracker(rate: rate, grace: connection.listener.settings.idleTimeout)
         if connection.isWritable { pace.waitEnded(now: now) } else { pace.waitBegan(now: now) }
         extras.readingPace = pace
         guard connection.isWritable, pace.isTooSlow(bytes: self.readBytes(of: exchange)) else { return true }

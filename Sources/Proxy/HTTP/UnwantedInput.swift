@@ -6,7 +6,7 @@ import NIOCore
 ///
 /// A reset could destroy the response. A client that is still uploading may finish its body, within the usual timeout
 /// and rate limits, before it reads the response.
-final class UnwantedInput {
+final class LingeringInput {
     /// Nanoseconds the client has to read the last response and close, like nginx's `lingering_timeout`.
     static let lingerTime: UInt64 = 5_000_000_000
     /// The maximum number of bytes discarded beyond the request body.
@@ -16,7 +16,7 @@ final class UnwantedInput {
     private var body: BodyReader
     /// An incomplete line between two chunks.
     private var tail = ByteBuffer()
-    private var pace: ClientPace?
+    private var pace: MinimumRateTracker?
     private let bodyPause: UInt64
     private var size = 0
 
@@ -33,7 +33,7 @@ final class UnwantedInput {
     init(_ body: BodyReader, pause: UInt64, rate: UInt64) {
         self.body = body
         self.bodyPause = pause
-        self.pace = rate > 0 ? ClientPace(rate: rate, grace: pause) : nil
+        self.pace = rate > 0 ? MinimumRateTracker(rate: rate, grace: pause) : nil
     }
 
     /// Discards the rest of a request that already has its response.

@@ -7,7 +7,7 @@ import NIOCore
 ///
 /// Each stream is a ``DownstreamStream`` with its own ``ClientConnection``. Confined to its event loop, which makes the
 /// unchecked conformance sound.
-final class DownstreamHTTP2: HTTP2Connection, DownstreamParent, StreamSessionUser, @unchecked Sendable {
+final class DownstreamHTTP2: HTTP2Connection, MultiplexedClientConnection, StreamSessionDelegate, @unchecked Sendable {
     /// Nanoseconds the client has to read the final frames, as with an HTTP/1.1 lingering close.
     private static let endingTime: UInt64 = 5_000_000_000
     /// The linger timeout after a connection error, which ends all streams.
@@ -16,7 +16,7 @@ final class DownstreamHTTP2: HTTP2Connection, DownstreamParent, StreamSessionUse
     private static let discardedMax = 1 << 20
 
     let peer: StreamPeer
-    private var machine = DownstreamStateMachine()
+    private var machine = GoAwayStateMachine()
     /// When the connection became idle, in monotonic nanoseconds.
     private var idleSince: UInt64
     /// The extended CONNECT streams.
@@ -25,7 +25,7 @@ final class DownstreamHTTP2: HTTP2Connection, DownstreamParent, StreamSessionUse
     /// Whether the connection ends because of an error.
     private var isFault = false
     /// Set while the end of a stream waits for the client to read.
-    private var readingDeadline: ReadingDeadline?
+    private var readingDeadline: HTTP2StallDeadline?
 
     /// Takes over from the ``ClientConnection`` that the connection began with.
     init(_ first: ClientConnection) {
@@ -43,7 +43,7 @@ final class DownstreamHTTP2: HTTP2Connection, DownstreamParent, StreamSessionUse
     }
 
     var listener: LoopListener { self.peer.listener }
-    var localPlace: ProxyHeader.Place? { self.bytes?.localPlace }
+    var localPlace: ProxyProtocolHeader.AddressAndPort? { self.bytes?.localPlace }
 
     /// Takes over the transport.
     ///
@@ -62,7 +62,7 @@ final class DownstreamHTTP2: HTTP2Connection, DownstreamParent, StreamSessionUse
 
     // MARK: Streams
 
-    func user(for stream: MessageStream) -> any MessageStreamUser { DownstreamStream(stream, connection: self) }
+    func user(for stream: MessageStream) -> any MessageStreamDelegate { DownstreamStream(stream, connection: self) }
 
     func streamBegan(_ stream: DownstreamStream) {
         if stream.asksForProtocol { self.tunnels.append(stream) }
@@ -83,7 +83,7 @@ final class DownstreamHTTP2: HTTP2Connection, DownstreamParent, StreamSessionUse
     /// Starts a read deadline if the stream's RST_STREAM is stuck behind data that the client has not read.
     func streamWasReset() {
         guard self.readingDeadline == nil, self.bytes?.isWritable == false else { return }
-        let deadline = ReadingDeadline(self)
+        let deadline = HTTP2StallDeadline(self)
         self.readingDeadline = deadline
         deadline.extend(now: self.worker.now)
     }
@@ -94,7 +94,7 @@ final class DownstreamHTTP2: HTTP2Connection, DownstreamParent, StreamSessionUse
 
     // MARK: Closing
 
-    private func perform(_ action: DownstreamStateMachine.Action) {
+    private func perform(_ action: GoAwayStateMachine.Action) {
         switch action {
         case .none: break
         case .awaitRequest:
@@ -104,7 +104,7 @@ final class DownstreamHTTP2: HTTP2Connection, DownstreamParent, StreamSessionUse
         case .announceEnd:
             self.session.sayGoodbye(lastStream: .max)
             self.flushLater()
-            self.arm(DownstreamStateMachine.announcedTime)
+            self.arm(GoAwayStateMachine.announcedTime)
         case .refuse:
             self.session.refusesStreams = true
             self.session.sayGoodbye(lastStream: self.session.lastStream)

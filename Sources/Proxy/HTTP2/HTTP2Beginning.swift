@@ -3,7 +3,7 @@ import HTTPWire
 import NIOCore
 
 /// Detects the HTTP/2 connection preface and hands the connection over to HTTP/2.
-enum HTTP2Beginning {
+enum HTTP2Handover {
     /// The client connection preface (RFC 9113 section 3.4), which is not a valid HTTP/1 request.
     private static let preface: StaticString = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 

@@ -5,7 +5,7 @@ import NIOCore
 /// An HTTP/2 connection: joins an ``HTTP2Session`` to a socket, and sends its frames once in each iteration of the event loop.
 ///
 /// Base class of ``DownstreamHTTP2`` and ``UpstreamHTTP2``.
-class HTTP2Connection: MultiplexedConnection, ConnectionUser {
+class HTTP2Connection: MultiplexedConnection, ConnectionDelegate {
     final let session: HTTP2Session
     /// The socket or TLS transport; nil before it starts and after it closes.
     final private(set) var bytes: Connection?
@@ -23,7 +23,7 @@ class HTTP2Connection: MultiplexedConnection, ConnectionUser {
     /// write holds a 64 KiB response with its frame headers.
     init(_ configuration: HTTP2Configuration, worker: Worker, isSecure: Bool) {
         self.session = HTTP2Session(configuration, isSecure: isSecure, workspace: worker.frames.workspace)
-        self.pieceSize = isSecure ? PieceQueue.sizeMax : 4 * (16_384 + 9) + 1_024
+        self.pieceSize = isSecure ? TLSWriteQueue.sizeMax : 4 * (16_384 + 9) + 1_024
         super.init(worker: worker)
     }
 
@@ -105,8 +105,8 @@ class HTTP2Connection: MultiplexedConnection, ConnectionUser {
 }
 
 /// Scratch memory shared by the HTTP/2 connections of one event loop.
-final class FrameMemory {
-    let workspace = SectionWorkspace(randomWord: { .random(in: .min ... .max) })
+final class HTTP2SharedBuffers {
+    let workspace = HeaderBufferPool(randomWord: { .random(in: .min ... .max) })
     /// Nil while it is in use.
     private var piece: ByteBuffer?
 

@@ -6,7 +6,7 @@ import NIOCore
 /// One event loop's multiplexed HTTP/2 connections to a pool's backends.
 ///
 /// Confined to its event loop.
-final class HTTP2Lane {
+final class HTTP2ConnectionPool {
     private unowned(unsafe) let pool: LoopPool
 
     init(pool: LoopPool) { self.pool = pool }
@@ -19,7 +19,7 @@ final class HTTP2Lane {
             connection.open(for: owner)
             return true
         }
-        let round = AddressRound(
+        let round = AddressFailover(
             backend.shared,
             timeout: self.pool.settings.connectTimeout,
             now: self.pool.worker.now
@@ -32,12 +32,12 @@ final class HTTP2Lane {
     /// Connects to one backend address for the waiting owners.
     ///
     /// Returns false if TLS setup fails.
-    func connect(_ round: AddressRound, backend: LoopBackend, for waiting: [any StreamOwner]) -> Bool {
-        var tls: SecuredConnection?
+    func connect(_ round: AddressFailover, backend: LoopBackend, for waiting: [any StreamOwner]) -> Bool {
+        var tls: TLSConnectionState?
         if let secured = self.pool.shared.tls {
             let (endpoint, host) = (backend.shared.endpoint, waiting.first?.host)
             guard let handler = try? secured.handler(for: endpoint, host: host) else { return false }
-            tls = SecuredConnection(handler)
+            tls = TLSConnectionState(handler)
         }
         self.add(backend: backend, tls: tls, for: waiting).connect(round)
         return true
@@ -54,7 +54,7 @@ final class HTTP2Lane {
 
     private func add(
         backend: LoopBackend,
-        tls: SecuredConnection?,
+        tls: TLSConnectionState?,
         for waiting: [any StreamOwner]
     ) -> UpstreamHTTP2 {
         let host = waiting.first?.host

@@ -5,17 +5,17 @@ import Multiplexing
 /// Exchanges with backends that use or may negotiate HTTP/2.
 extension LoopPool {
     /// Returns the HTTP/2 connection pool, or nil if the backend uses HTTP/1.1.
-    func lane(to backend: LoopBackend) -> HTTP2Lane? { backend.speaksText ? nil : self.http2 }
+    func lane(to backend: LoopBackend) -> HTTP2ConnectionPool? { backend.speaksText ? nil : self.http2 }
 
     /// Returns the HTTP/2 connection pool, or nil if this exchange must use HTTP/1.1.
-    func lane(to backend: LoopBackend, for exchange: Exchange) -> HTTP2Lane? {
+    func lane(to backend: LoopBackend, for exchange: Exchange) -> HTTP2ConnectionPool? {
         backend.lacksTunnels && Tunnel.isAskedFor(by: exchange) ? nil : self.lane(to: backend)
     }
 
     /// Opens a stream, which the exchange sees as a new connection.
     ///
     /// - Returns: False if the backend's address is unknown.
-    func openStream(_ lane: HTTP2Lane, backend: LoopBackend, for exchange: Exchange) -> Bool {
+    func openStream(_ lane: HTTP2ConnectionPool, backend: LoopBackend, for exchange: Exchange) -> Bool {
         let upstream = UpstreamHandler(pool: self, backend: backend, host: self.requestedHost(of: exchange.requestHead))
         upstream.exchange = exchange
         exchange.upstream = upstream
@@ -28,14 +28,14 @@ extension LoopPool {
         upstream.exchange = nil
         exchange.upstream = nil
         if !self.connect(backend: upstream.backend, for: exchange) {
-            exchange.upstreamConnectFailed(error: StreamFailure.otherProtocol)
+            exchange.upstreamConnectFailed(error: HTTP2BackendError.otherProtocol)
         }
     }
 }
 
 extension UpstreamHandler: StreamOwner {
     func streamOpened(_ connection: Connection, isReused: Bool) {
-        let stream = (connection as? FramedConnection)?.stream
+        let stream = (connection as? StreamConnectionAdapter)?.stream
         self.isStream = stream != nil
         // HTTP/1.1 clients have no never-indexed headers.
         let names = self.exchange?.connection.stream?.stream.secretNames ?? []
@@ -50,7 +50,7 @@ extension UpstreamHandler: StreamOwner {
     func secretsArrived(_ names: [[UInt8]]) { self.exchange?.connection.stream?.stream.secretNames = names }
 
     func streamFailed(_ error: any Error) {
-        if self.pool.settings.agreesOnProtocol, case StreamFailure.otherProtocol = error {
+        if self.pool.settings.agreesOnProtocol, case HTTP2BackendError.otherProtocol = error {
             self.pool.connectAgain(self)
         } else {
             self.pool.connectEnded(self, .failure(error))

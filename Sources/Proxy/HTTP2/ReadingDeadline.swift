@@ -7,7 +7,7 @@ import Multiplexing
 /// otherwise stay open forever.
 ///
 /// Confined to its event loop.
-final class ReadingDeadline: TimedObject {
+final class HTTP2StallDeadline: TimedObject {
     private unowned let connection: DownstreamHTTP2
     private var untakenBytes = -1
 

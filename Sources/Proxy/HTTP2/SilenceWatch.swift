@@ -2,7 +2,7 @@
 ///
 /// The connection is checked periodically while it has streams. PINGs are rationed because gRPC servers allow only two
 /// while they have nothing to send, then one every five minutes, and otherwise close the connection.
-struct SilenceWatch {
+struct HTTP2PingMonitor {
     enum Action: Equatable {
         case none
         case ask

@@ -8,9 +8,9 @@ extension UpstreamHTTP2 {
     /// Connects to one address.
     ///
     /// Stream requests may already be queued.
-    func connect(_ round: AddressRound) {
+    func connect(_ round: AddressFailover) {
         let now = self.worker.now
-        self.opening = UpstreamHandler.Opening(round: round, began: now)
+        self.opening = UpstreamHandler.ConnectAttempt(round: round, began: now)
         self.worker.timers.set(self, now: now, after: round.timeout)
         self.use(self.worker.connector.connect(to: round.address, by: self.tls, for: self.worker))
     }
@@ -30,7 +30,7 @@ extension UpstreamHTTP2 {
     }
 
     /// Moves the waiting exchanges to the backend's next address, or fails them if there is none.
-    func connectFailed(_ round: AddressRound) {
+    func connectFailed(_ round: AddressFailover) {
         switch round.failed(self.fault ?? ChannelError.eof, now: self.worker.now) {
         case .next(let rest):
             let waiting = self.takeWaiting()
@@ -58,7 +58,7 @@ extension UpstreamHTTP2 {
         } else if self.pool.settings.agreesOnProtocol {
             self.handOver()
         } else {
-            self.fail(StreamFailure.otherProtocol)
+            self.fail(HTTP2BackendError.otherProtocol)
         }
     }
 
@@ -68,13 +68,13 @@ extension UpstreamHTTP2 {
     private func handOver() {
         guard let bytes = self.takeBytes() else { return }
         self.opening = nil
-        self.fault = StreamFailure.otherProtocol
+        self.fault = HTTP2BackendError.otherProtocol
         self.worker.timers.remove(self)
         self.backend.speaksText = true
         let waiting = self.takeWaiting()
         self.ended()
         self.connectionEnded(nil)
         if let first = waiting.first { first.streamOpened(bytes, isReused: false) } else { bytes.close() }
-        for owner in waiting.dropFirst() { owner.streamFailed(StreamFailure.otherProtocol) }
+        for owner in waiting.dropFirst() { owner.streamFailed(HTTP2BackendError.otherProtocol) }
     }
 }

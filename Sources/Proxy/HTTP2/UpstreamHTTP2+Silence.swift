@@ -10,7 +10,7 @@ extension UpstreamHTTP2 {
     /// A stalled backend keeps its exchanges until they time out, but gets no new ones. If its host does not even
     /// acknowledge TCP data, the connection and its exchanges fail.
     func lookAtSilence(now: UInt64) {
-        self.worker.timers.set(self, now: now, after: SilenceWatch.time)
+        self.worker.timers.set(self, now: now, after: HTTP2PingMonitor.time)
         let isAwaited = self.isAnswerAwaited || self.bytes.map { $0.untakenBytes > 0 } == true
         switch self.silence.look(isAwaited: isAwaited, now: now) {
         case .none: break

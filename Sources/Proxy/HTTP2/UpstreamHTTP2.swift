@@ -10,22 +10,22 @@ import NIOCore
 /// Confined to its event loop, which makes the unchecked conformance sound.
 final class UpstreamHTTP2: HTTP2Connection, @unchecked Sendable {
     /// The HTTP/2 settings and limits for backends.
-    static let configuration = HTTP2Configuration(asking: AnswerReader.limits)
+    static let configuration = HTTP2Configuration(asking: ResponseReader.limits)
 
     /// Keeps the unowned connection pool alive.
     let pool: LoopPool
-    unowned(unsafe) let lane: HTTP2Lane
+    unowned(unsafe) let lane: HTTP2ConnectionPool
     let backend: LoopBackend
     /// Nil for cleartext HTTP/2.
-    let tls: SecuredConnection?
+    let tls: TLSConnectionState?
     /// The host that this connection is dedicated to, or nil if it serves all.
     let host: String?
     private var machine: UpstreamHTTP2StateMachine
     private var waiting: [any StreamOwner] = []
     /// The state of connecting; nil once the connection is established.
-    var opening: UpstreamHandler.Opening?
+    var opening: UpstreamHandler.ConnectAttempt?
     private var streamLimit: Int?
-    var silence = SilenceWatch()
+    var silence = HTTP2PingMonitor()
     /// The session's PING ACK count when the backend last sent data.
     var pongs = 0
     /// Whether the backend has sent nothing since the last exchange began.
@@ -34,7 +34,7 @@ final class UpstreamHTTP2: HTTP2Connection, @unchecked Sendable {
     var isSilent = false
     var fault: (any Error)?
 
-    init(lane: HTTP2Lane, pool: LoopPool, backend: LoopBackend, tls: SecuredConnection?, host: String?) {
+    init(lane: HTTP2ConnectionPool, pool: LoopPool, backend: LoopBackend, tls: TLSConnectionState?, host: String?) {
         self.lane = lane
         self.pool = pool
         self.backend = backend
@@ -58,7 +58,7 @@ final class UpstreamHTTP2: HTTP2Connection, @unchecked Sendable {
         self.flushLater()
     }
 
-    private func watchSilence() { self.worker.timers.set(self, now: self.worker.now, after: SilenceWatch.time) }
+    private func watchSilence() { self.worker.timers.set(self, now: self.worker.now, after: HTTP2PingMonitor.time) }
 
     // MARK: Streams
 
@@ -98,7 +98,7 @@ final class UpstreamHTTP2: HTTP2Connection, @unchecked Sendable {
             for owner in self.takeWaiting() {
                 guard !self.isOver else {
                     // The connection closed before the backend saw this request, so it is safe to retry.
-                    owner.streamFailed(StreamFailure.refused)
+                    owner.streamFailed(HTTP2BackendError.refused)
                     continue
                 }
                 owner.streamOpened(UpstreamStream(connection: self), isReused: self.machine.isUsed)
@@ -149,16 +149,16 @@ final class UpstreamHTTP2: HTTP2Connection, @unchecked Sendable {
     }
 
     /// Fails the connection after a protocol error or when the backend ends the session.
-    override func sessionEnded() { if !self.isOver { self.fail(ForeignFrames()) } }
+    override func sessionEnded() { if !self.isOver { self.fail(ProtocolViolation()) } }
 
     /// The backend does not speak valid HTTP/2.
-    private struct ForeignFrames: Error {}
+    private struct ProtocolViolation: Error {}
 
     /// Removes the connection from the pool and fails the owners waiting for a stream.
     func ended() {
         self.machine.closed()
         self.lane.remove(self)
-        let reason: any Error = self.isReady ? StreamFailure.refused : self.fault ?? ChannelError.eof
+        let reason: any Error = self.isReady ? HTTP2BackendError.refused : self.fault ?? ChannelError.eof
         for owner in self.takeWaiting() { owner.streamFailed(reason) }
     }
 

@@ -5,7 +5,7 @@ import Multiplexing
 import NIOCore
 
 /// One stream of an HTTP/2 connection to a backend, which serves one exchange.
-final class UpstreamStream: FramedConnection, @unchecked Sendable {
+final class UpstreamStream: StreamConnectionAdapter, @unchecked Sendable {
     /// How long to wait for END_STREAM after a complete response.
     private static let endTime = TimeAmount.seconds(5)
 
@@ -18,7 +18,7 @@ final class UpstreamStream: FramedConnection, @unchecked Sendable {
         self.stream.user = self
     }
 
-    override func streamChanged(_ news: StreamNews) {
+    override func streamChanged(_ news: StreamEvents) {
         if news.contains(.noTunnels) { self.fail(.noTunnels) }
         if !self.stream.secretNames.isEmpty {
             (self.user as? UpstreamHandler)?.secretsArrived(self.stream.secretNames)
@@ -26,12 +26,12 @@ final class UpstreamStream: FramedConnection, @unchecked Sendable {
         // Deliver the response data received before the error.
         super.streamChanged(news.subtracting(.closed))
         if news.contains(.fault), let fault = self.stream.fault {
-            self.fail(.malformed(AnswerFault(fault.rule.rule, field: fault.field)))
+            self.fail(.malformed(InvalidResponseError(fault.rule.rule, field: fault.field)))
         }
         if news.contains(.closed) { super.streamChanged(.closed) }
     }
 
-    private func fail(_ failure: StreamFailure) {
+    private func fail(_ failure: HTTP2BackendError) {
         // Keep the first failure, which is the cause.
         self.failure = self.failure ?? failure
         self.leave()
@@ -65,7 +65,7 @@ final class UpstreamStream: FramedConnection, @unchecked Sendable {
                 self.failure = self.failure ?? fault
             } else if !self.connection.isOver {
                 let isRefused = self.stream.closeCode == .refusedStream
-                self.failure = self.failure ?? (isRefused ? StreamFailure.refused : .reset)
+                self.failure = self.failure ?? (isRefused ? HTTP2BackendError.refused : .reset)
             }
         }
         self.connection.streamEnded()

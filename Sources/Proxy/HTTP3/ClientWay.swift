@@ -2,7 +2,7 @@ import EventLoops
 import NIOCore
 
 /// The path on which a client's QUIC packets arrive and on which replies are sent.
-struct ClientWay {
+struct QUICClientPath {
     /// The host that receives the packets, and forwards them.
     struct Relay {
         /// The relay's HTTP/3 address and port.
@@ -19,18 +19,18 @@ struct ClientWay {
 /// A client's most recent paths.
 ///
 /// During connection migration, QUIC sends to both the old and the new address.
-struct ClientWays {
+struct QUICClientPaths {
     private static let countMax = 4
 
     /// The oldest first; never empty.
-    private var ways: [ClientWay]
+    private var ways: [QUICClientPath]
 
-    init(_ first: ClientWay) { self.ways = [first] }
+    init(_ first: QUICClientPath) { self.ways = [first] }
 
     /// Records a packet's path.
     ///
     /// `current` is the connection's active address, which spoofed packets must not evict.
-    mutating func note(_ way: ClientWay, present: @autoclosure () -> SocketName) {
+    mutating func note(_ way: QUICClientPath, present: @autoclosure () -> RawSocketAddress) {
         if let index = self.ways.firstIndex(where: { $0.path.client == way.path.client }) {
             self.ways[index] = way
             return
@@ -40,5 +40,5 @@ struct ClientWays {
     }
 
     /// Returns the path for an address, or nil if it was evicted.
-    func way(to client: SocketName) -> ClientWay? { self.ways.first { $0.path.client == client } }
+    func way(to client: RawSocketAddress) -> QUICClientPath? { self.ways.first { $0.path.client == client } }
 }

@@ -7,18 +7,18 @@ import Multiplexing
 /// A client's HTTP/3 connection: connects an ``HTTP3Session`` to its endpoint and timers, and handles shutdown.
 ///
 /// Each stream is a ``DownstreamStream`` with its own ``ClientConnection``. Confined to its event loop.
-final class DownstreamHTTP3: MultiplexedConnection, DownstreamParent, StreamSessionUser {
+final class DownstreamHTTP3: MultiplexedConnection, MultiplexedClientConnection, StreamSessionDelegate {
     /// Keeps the handshake address, because a migrated address is not yet validated when its first request arrives.
     let peer: StreamPeer
-    let localPlace: ProxyHeader.Place?
+    let localPlace: ProxyProtocolHeader.AddressAndPort?
     private let endpoint: QUICEndpoint
     private let configuration: HTTP3Configuration
     private lazy var session = HTTP3Session(self.configuration, host: self, workspace: self.worker.frames.workspace)
-    private let security = QUICSecurity()
+    private let security = QUICClientTLS()
     /// The connection ID that the client chose for its Initial packets.
     private let firstID: ConnectionID
-    private var ways: ClientWays
-    private var machine = DownstreamStateMachine()
+    private var ways: QUICClientPaths
+    private var machine = GoAwayStateMachine()
     /// When the connection became idle, in monotonic nanoseconds.
     private var idleSince: UInt64 = 0
     /// The task that wakes the session, and its time.
@@ -29,7 +29,7 @@ final class DownstreamHTTP3: MultiplexedConnection, DownstreamParent, StreamSess
     private var failure: HandshakeFailure?
     private var isOver = false
 
-    init(_ configuration: HTTP3Configuration, firstID: ConnectionID, by way: ClientWay, at endpoint: QUICEndpoint) {
+    init(_ configuration: HTTP3Configuration, firstID: ConnectionID, by way: QUICClientPath, at endpoint: QUICEndpoint) {
         let (listener, place) = (endpoint.listener, way.path.client.place)
         let client = RequestClient(address: place?.address, port: place?.port ?? 0, isSecure: true)
         let origin = ClientOrigin(client, introduction: nil, at: listener)
@@ -45,7 +45,7 @@ final class DownstreamHTTP3: MultiplexedConnection, DownstreamParent, StreamSess
         self.endpoint = endpoint
         self.configuration = configuration
         self.firstID = firstID
-        self.ways = ClientWays(way)
+        self.ways = QUICClientPaths(way)
         super.init(worker: endpoint.worker)
     }
 
@@ -57,9 +57,9 @@ final class DownstreamHTTP3: MultiplexedConnection, DownstreamParent, StreamSess
     ///
     /// Returns false if the client must first validate its address with a Retry.
     func open(
-        _ opening: QUICOpening,
+        _ opening: QUICInitialPacket,
         _ packet: QUICPacket,
-        by way: ClientWay,
+        by way: QUICClientPath,
         congestion: UInt8,
         keys: QUICKeys,
         now: UInt64
@@ -97,8 +97,8 @@ final class DownstreamHTTP3: MultiplexedConnection, DownstreamParent, StreamSess
 
     // MARK: Packets
 
-    func receive(_ datagram: UnsafeRawBufferPointer, by way: ClientWay, congestion: UInt8, now: UInt64) {
-        self.ways.note(way, present: SocketName(self.session.clientAddress))
+    func receive(_ datagram: UnsafeRawBufferPointer, by way: QUICClientPath, congestion: UInt8, now: UInt64) {
+        self.ways.note(way, present: RawSocketAddress(self.session.clientAddress))
         way.path.client.withBytes { self.session.receive(datagram, from: $0, congestion: congestion, now: now) }
         if self.slots == nil, self.session.isEstablished, self.session.state == .open { self.establish(now: now) }
         self.flushLater()
@@ -137,7 +137,7 @@ final class DownstreamHTTP3: MultiplexedConnection, DownstreamParent, StreamSess
 
     // MARK: Streams
 
-    func user(for stream: MessageStream) -> any MessageStreamUser { DownstreamStream(stream, connection: self) }
+    func user(for stream: MessageStream) -> any MessageStreamDelegate { DownstreamStream(stream, connection: self) }
 
     func streamBegan(_ stream: DownstreamStream) {
         self.perform(self.machine.streamBegan())
@@ -169,7 +169,7 @@ final class DownstreamHTTP3: MultiplexedConnection, DownstreamParent, StreamSess
 
     override func deadlineReached(now: UInt64) { self.perform(self.machine.deadlinePassed()) }
 
-    private func perform(_ action: DownstreamStateMachine.Action) {
+    private func perform(_ action: GoAwayStateMachine.Action) {
         switch action {
         case .none: return
         case .awaitRequest:
@@ -178,7 +178,7 @@ final class DownstreamHTTP3: MultiplexedConnection, DownstreamParent, StreamSess
         case .stopWaiting: return self.worker.timers.clear(self)
         case .announceEnd:
             self.session.sayGoodbye(isFinal: false)
-            self.arm(DownstreamStateMachine.announcedTime)
+            self.arm(GoAwayStateMachine.announcedTime)
         case .refuse:
             self.session.refusesStreams = true
             self.session.sayGoodbye(isFinal: true)
@@ -231,7 +231,7 @@ final class DownstreamHTTP3: MultiplexedConnection, DownstreamParent, StreamSess
     }
 }
 
-extension DownstreamHTTP3: QUICHost {
+extension DownstreamHTTP3: QUICSessionDelegate {
     func issueID() -> (id: ConnectionID, key: QUICKeys.Key)? {
         guard let key = self.endpoint.shared.keys?.current else { return nil }
         return (self.endpoint.issueID(for: self, key: key), key)
@@ -257,7 +257,7 @@ extension DownstreamHTTP3: PacketSink {
     var room: UnsafeMutableRawPointer { self.worker.packets.room }
 
     func send(_ count: Int, to address: UnsafeRawBufferPointer, congestion: UInt8) {
-        if let way = self.ways.way(to: SocketName(address)) {
+        if let way = self.ways.way(to: RawSocketAddress(address)) {
             self.endpoint.send(count, by: way, congestion: congestion)
         }
     }

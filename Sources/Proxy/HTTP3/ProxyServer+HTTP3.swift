@@ -28,7 +28,7 @@ extension ProxyServer {
         }
     }
 
-    func startQUIC(_ ports: [QUICSockets], of name: String, entrances: [Entrance]) async -> [QUICAcceptor] {
+    func startQUIC(_ ports: [QUICSockets], of name: String, entrances: [ConnectionDispatcher]) async -> [QUICAcceptor] {
         var acceptors: [QUICAcceptor] = []
         for sockets in ports {
             let accepting = self.cluster.accepting

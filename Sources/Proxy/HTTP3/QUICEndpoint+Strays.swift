@@ -9,7 +9,7 @@ extension QUICEndpoint {
     /// The Ethernet MTU.
     private static let forwardedMax = 1_500
 
-    func takeStray(_ packet: QUICPacket, id: ConnectionID, by way: ClientWay, congestion: UInt8, now: UInt64) {
+    func takeStray(_ packet: QUICPacket, id: ConnectionID, by way: QUICClientPath, congestion: UInt8, now: UInt64) {
         guard let kind = id.kind, let keys = self.shared.keys else { return self.count(.dropped) }
         guard kind == .client else {
             // Never unwrap a packet that was itself relayed, so that packets cannot loop between hosts.
@@ -29,7 +29,7 @@ extension QUICEndpoint {
                 guard self.forwards.allow(at: .nanoseconds(now)) else { return self.count(.limited) }
                 address.port = Int(home.port)
                 self.count(.forwarded)
-                let owner = ClientWay.Relay(address: address, slot: id.slot)
+                let owner = QUICClientPath.Relay(address: address, slot: id.slot)
                 return self.pass(packet.datagram, as: .forwarded, of: way.path, congestion: congestion, to: owner)
             default: continue
             }
@@ -43,7 +43,7 @@ extension QUICEndpoint {
         as kind: ConnectionID.Kind,
         of path: DatagramPath,
         congestion: UInt8,
-        to host: ClientWay.Relay
+        to host: QUICClientPath.Relay
     ) {
         guard let keys = self.shared.keys else { return }
         let relayed = RelayedPacket(
@@ -58,18 +58,18 @@ extension QUICEndpoint {
     }
 
     /// Handles a packet relayed by another host.
-    private func unwrap(_ relayed: RelayedPacket, _ kind: ConnectionID.Kind, from host: SocketName, now: UInt64) {
+    private func unwrap(_ relayed: RelayedPacket, _ kind: ConnectionID.Kind, from host: RawSocketAddress, now: UInt64) {
         let path = relayed.addresses.withUnsafeBytes { $0.loadUnaligned(as: DatagramPath.self) }
         guard kind == .forwarded else {
             guard relayed.packet.count <= QUICPacket.sizeMax else { return self.count(.dropped) }
             self.worker.packets.room.copyMemory(from: relayed.packet, byteCount: relayed.packet.count)
             self.count(.returned)
-            return self.send(relayed.packet.count, by: ClientWay(path: path), congestion: relayed.congestion)
+            return self.send(relayed.packet.count, by: QUICClientPath(path: path), congestion: relayed.congestion)
         }
         guard let address = try? SocketAddress(ipAddress: host.addressText, port: Int(relayed.entrance.port)) else {
             return
         }
-        let way = ClientWay(path: path, relay: ClientWay.Relay(address: address, slot: relayed.entrance.slot))
+        let way = QUICClientPath(path: path, relay: QUICClientPath.Relay(address: address, slot: relayed.entrance.slot))
         relayed.packet.withUnsafeBytes { self.take($0, by: way, congestion: relayed.congestion, now: now) }
     }
 }
@@ -106,7 +106,7 @@ struct QUICRelay {
 }
 
 /// How a QUIC packet was handled, for metrics.
-enum QUICOutcome: Int, CaseIterable {
+enum QUICPacketOutcome: Int, CaseIterable {
     /// Delivered to a connection directly from its client.
     case received
     /// Delivered to a connection through another host.

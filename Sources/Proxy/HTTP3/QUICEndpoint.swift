@@ -19,25 +19,25 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
     let slot: Int
     let worker: Worker
     let listener: LoopListener
-    let shared: QUICShared
-    let home: QUICHome
-    let outlet: DatagramOutlet
-    var identities = QUICIdentities()
+    let shared: QUICSharedState
+    let home: QUICSocketGroupID
+    let outlet: DatagramReplySocket
+    var identities = QUICCertificateCache()
     var relay: QUICRelay
-    private var answers = EventAllowance(burst: 10_000, perSecond: 10_000)
+    private var answers = EventRateLimiter(burst: 10_000, perSecond: 10_000)
     /// Rate-limits the packets forwarded to other hosts.
-    var forwards = EventAllowance(burst: 50_000, perSecond: 50_000)
+    var forwards = EventRateLimiter(burst: 50_000, perSecond: 50_000)
     /// The connections, keyed by each of their connection IDs.
     private var connections: [ConnectionID: DownstreamHTTP3] = [:]
     /// The connections with a handshake in progress, oldest first.
     private(set) var handshakes: [DownstreamHTTP3] = []
     /// The unowned slots that this endpoint also reads.
-    private var freeSlots: [Int: FreeSlot] = [:]
+    private var freeSlots: [Int: UnownedSlotReader] = [:]
     /// Whether the endpoint rejects new connections and closes after its last one.
     private var isLeaving = false
     private var isClosed = false
 
-    init(_ sockets: QUICSockets, slot: Int, entrance: Entrance, shared: QUICShared) {
+    init(_ sockets: QUICSockets, slot: Int, entrance: ConnectionDispatcher, shared: QUICSharedState) {
         self.sockets = sockets
         self.slot = slot
         self.worker = entrance.worker
@@ -45,7 +45,7 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
         self.shared = shared
         self.home = shared.home(of: sockets)
         self.relay = QUICRelay(from: sockets.address)
-        self.outlet = DatagramOutlet(socket: sockets.descriptors[slot], isIPv6: sockets.address.protocol == .inet6) {
+        self.outlet = DatagramReplySocket(socket: sockets.descriptors[slot], isIPv6: sockets.address.protocol == .inet6) {
             entrance.listener.metrics.countPackets($0, .unsent)
         }
         super.init()
@@ -56,7 +56,7 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
         _ = self.worker.sockets.watch(self.outlet.socket, for: self)
     }
 
-    func count(_ outcome: QUICOutcome) { self.listener.metrics.countPackets(1, outcome) }
+    func count(_ outcome: QUICPacketOutcome) { self.listener.metrics.countPackets(1, outcome) }
 
     // MARK: Input
 
@@ -73,7 +73,7 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
         for slot in slots where !self.isClosed {
             let remarks = batch.remarks(slot)
             let arrival = batch.arrival(slot, remarks)
-            let way = ClientWay(path: DatagramPath(client: batch.sender(slot), local: remarks.local))
+            let way = QUICClientPath(path: DatagramPath(client: batch.sender(slot), local: remarks.local))
             var rest = batch.content(slot, arrival)[...]
             while !rest.isEmpty {
                 let datagram = arrival.segmentSize > 0 ? rest.prefix(arrival.segmentSize) : rest
@@ -85,7 +85,7 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
         return true
     }
 
-    func take(_ datagram: UnsafeRawBufferPointer, by way: ClientWay, congestion: UInt8, now: UInt64) {
+    func take(_ datagram: UnsafeRawBufferPointer, by way: QUICClientPath, congestion: UInt8, now: UInt64) {
         guard let packet = QUICPacket(datagram) else { return self.count(.dropped) }
         guard packet.form != .otherVersion else {
             return self.answer(.otherVersion, by: way, now: now) { packet.writeVersions(to: $0) }
@@ -105,7 +105,7 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
     func care(for slots: [Int]) {
         for slot in self.freeSlots.keys where !slots.contains(slot) { self.stopReading(slot) }
         for slot in slots where self.freeSlots[slot] == nil && !self.isClosed {
-            let source = FreeSlot(slot, of: self)
+            let source = UnownedSlotReader(slot, of: self)
             if self.worker.sockets.watch(self.sockets.descriptors[slot], for: source) { self.freeSlots[slot] = source }
         }
     }
@@ -118,12 +118,12 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
 
     // MARK: New connections
 
-    private func admit(_ packet: QUICPacket, id: ConnectionID, by way: ClientWay, congestion: UInt8, now: UInt64) {
+    private func admit(_ packet: QUICPacket, id: ConnectionID, by way: QUICClientPath, congestion: UInt8, now: UInt64) {
         let date = WallClock.nanoseconds
         // A client that gets no reply retransmits, and then reaches another instance.
         guard !self.isLeaving || !self.sockets.isInherited, !self.listener.turnsAway(way.path.client.address),
             let keys = self.shared.keys,
-            let opening = way.path.client.withBytes({ QUICOpening(packet, from: $0, keys: keys, date: date) })
+            let opening = way.path.client.withBytes({ QUICInitialPacket(packet, from: $0, keys: keys, date: date) })
         else { return self.count(.dropped) }
         guard !self.isLeaving, !opening.hasWrongToken, self.hasRoom, let configuration = self.listener.settings.http3
         else {
@@ -167,7 +167,7 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
     // MARK: Output
 
     /// Sends the packet that was written to the loop's ``PacketSender`` buffer.
-    func send(_ count: Int, by way: ClientWay, congestion: UInt8) {
+    func send(_ count: Int, by way: QUICClientPath, congestion: UInt8) {
         let sender = self.worker.packets
         guard let relay = way.relay else {
             return sender.send(count, to: way.path, congestion: congestion, by: self.outlet)
@@ -179,7 +179,7 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
     /// Sends a stateless response, such as a Retry or reset.
     ///
     /// `write` returns its length.
-    func answer(_ outcome: QUICOutcome, by way: ClientWay, now: UInt64, _ write: (UnsafeMutableRawPointer) -> Int) {
+    func answer(_ outcome: QUICPacketOutcome, by way: QUICClientPath, now: UInt64, _ write: (UnsafeMutableRawPointer) -> Int) {
         guard self.answers.allow(at: .nanoseconds(now)) else { return self.count(.limited) }
         let count = write(self.worker.packets.room)
         self.count(count > 0 ? outcome : .dropped)
@@ -218,7 +218,7 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
 }
 
 /// Reads the socket of a slot that no instance owns.
-private final class FreeSlot: SocketSource {
+private final class UnownedSlotReader: SocketSource {
     private let slot: Int
     private let endpoint: QUICEndpoint
 

@@ -5,10 +5,10 @@ import Multiplexing
 import Routing
 
 /// The TLS details of an HTTP/3 client, for requests and logs.
-final class QUICSecurity: ClientSecurity {
+final class QUICClientTLS: ClientTLSInfo {
     private(set) var certificate: [UInt8] = []
     private(set) var subject = ""
-    var shown: ShownCertificate?
+    var shown: PresentedCertificate?
     var version: StaticString? { "TLSv1.3" }
 
     /// Validates a completed handshake, and returns the failure, if any.
@@ -19,7 +19,7 @@ final class QUICSecurity: ClientSecurity {
         if snapshot.refuses(name) { return .unknownName }
         // Without SNI, the client could not have selected another certificate.
         if name != nil, let choice = snapshot.choice {
-            self.shown = ShownCertificate(choice, place: choice.place(forName: name))
+            self.shown = PresentedCertificate(choice, place: choice.place(forName: name))
         }
         guard let asked = tls.configured.clientCertificates else { return nil }
         guard !certificates.isEmpty else { return asked.areRequired ? .clientCertificate : nil }
@@ -30,7 +30,7 @@ final class QUICSecurity: ClientSecurity {
 }
 
 /// A listener's certificates in the format of the QUIC TLS library, converted on demand per event loop.
-struct QUICIdentities {
+struct QUICCertificateCache {
     /// Identifies the certificate set that the cache was built from.
     private var source: AnyObject?
     /// Keyed by the certificate's index in the listener.

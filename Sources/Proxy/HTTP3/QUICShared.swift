@@ -5,14 +5,14 @@ import NIOConcurrencyHelpers
 import NIOCore
 
 /// The state shared by all of a node's HTTP/3 ports: the keys and the addresses of the other members.
-package final class QUICShared: Sendable {
+package final class QUICSharedState: Sendable {
     /// Reads the cluster's shared keys.
     ///
     /// May block, and throws if the key file is invalid.
     package typealias KeySource = @Sendable (Configuration) throws -> KeyRing
 
     /// The cluster's view of a node or host that may own connections.
-    enum Whereabouts {
+    enum OwnerStatus {
         /// The owner is alive at this address.
         ///
         /// The port is unused.
@@ -24,9 +24,9 @@ package final class QUICShared: Sendable {
     private let names: (node: String, host: String)
     let source: KeySource?
     private let present = NIOLockedValueBox<QUICKeys?>(nil)
-    private let members = NIOLockedValueBox<[(name: String, host: String, place: Whereabouts)]>([])
+    private let members = NIOLockedValueBox<[(name: String, host: String, place: OwnerStatus)]>([])
     /// An index of ``members``, built on demand.
-    private let owners = NIOLockedValueBox<[QUICHome.Owner: Whereabouts]?>(nil)
+    private let owners = NIOLockedValueBox<[QUICSocketGroupID.Owner: OwnerStatus]?>(nil)
 
     /// `node` and `host` are the names known to other members.
     ///
@@ -53,8 +53,8 @@ package final class QUICShared: Sendable {
     func use(_ keys: QUICKeys?) { self.present.withLockedValue { $0 = keys ?? $0 } }
 
     /// Returns the owner and address encoded in the connection IDs issued on these sockets.
-    func home(of sockets: QUICSockets) -> QUICHome {
-        QUICHome(
+    func home(of sockets: QUICSockets) -> QUICSocketGroupID {
+        QUICSocketGroupID(
             sockets.isInherited ? .host(self.names.host) : .node(self.names.node),
             address: sockets.address.ipAddress ?? "",
             port: UInt16(clamping: sockets.address.port ?? 0)
@@ -65,7 +65,7 @@ package final class QUICShared: Sendable {
     package func apply(_ view: ClusterView) {
         let members = view.members.map { member in
             let address = try? SocketAddress(packedIPAddress: ByteBuffer(bytes: member.address.bytes), port: 0)
-            let place: Whereabouts = if member.isLiving, let address { .living(address) } else { .gone }
+            let place: OwnerStatus = if member.isLiving, let address { .living(address) } else { .gone }
             return (name: member.identity.name, host: member.facts.host, place: place)
         }
         self.members.withLockedValue { $0 = members }
@@ -73,11 +73,11 @@ package final class QUICShared: Sendable {
     }
 
     /// Returns nil if the owner is not a cluster member.
-    func whereabouts(of owner: QUICHome.Owner) -> Whereabouts? {
+    func whereabouts(of owner: QUICSocketGroupID.Owner) -> OwnerStatus? {
         self.owners.withLockedValue { owners in
             if owners == nil {
                 let pairs = self.members.withLockedValue { $0 }.flatMap {
-                    [(QUICHome.Owner.node($0.name), $0.place), (.host($0.host), $0.place)]
+                    [(QUICSocketGroupID.Owner.node($0.name), $0.place), (.host($0.host), $0.place)]
                 }
                 // A host lives as long as one of its instances does.
                 owners = Dictionary(pairs) { one, other in if case .gone = one { other } else { one } }

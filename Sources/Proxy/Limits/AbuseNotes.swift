@@ -2,12 +2,12 @@ import Logging
 import Multiplexing
 
 /// Aggregates one event loop's disconnects for HTTP/2 or HTTP/3 abuse until they are logged.
-struct AbuseNotes {
+struct AbuseLogBuffer {
     /// Bounds the log volume: each entry produces one line per second.
     private static let most = 16
 
     /// The disconnects for one reason on one listener.
-    struct Note: Sendable {
+    struct Entry: Sendable {
         let listener: String
         let version: HTTPVersion
         let reason: String
@@ -16,7 +16,7 @@ struct AbuseNotes {
         var count = 1
     }
 
-    private var notes: [Note] = []
+    private var notes: [Entry] = []
 
     /// Records a disconnect.
     mutating func add(_ abuse: ClientAbuse, by peer: StreamPeer) {
@@ -26,19 +26,19 @@ struct AbuseNotes {
         }) {
             self.notes[index].count += 1
         } else if self.notes.count < Self.most {
-            self.notes.append(Note(listener: listener, version: version, reason: reason, client: peer.clientAddress))
+            self.notes.append(Entry(listener: listener, version: version, reason: reason, client: peer.clientAddress))
         }
     }
 
     /// Removes and returns all entries.
-    mutating func take() -> [Note] {
+    mutating func take() -> [Entry] {
         defer { self.notes = [] }
         return self.notes
     }
 }
 
 extension ProxyServer {
-    func tell(_ notes: [AbuseNotes.Note]) {
+    func tell(_ notes: [AbuseLogBuffer.Entry]) {
         for note in notes {
             self.logger.warning(
                 "a client lost its \(note.version.name) connection for protocol abuse",

@@ -2,7 +2,7 @@
 ///
 /// Freed memory is not returned to the OS immediately, so high but stable usage means little. The limit drops by a
 /// tenth each time usage grows further, and rises again once there is enough memory.
-struct ConnectionCeiling: Equatable {
+struct AdaptiveConnectionLimit: Equatable {
     /// The fractions of memory in use above which the limit is lowered, and below which it is raised.
     private static let short = 0.9
     private static let enough = 0.8

@@ -3,13 +3,13 @@ import NIOConcurrencyHelpers
 
 /// The limit on a listener's client connections; further clients wait in the kernel's queue, as with HAProxy's `maxconn`.
 final class ConnectionSlots: Sendable {
-    private let slots: Slots
+    private let slots: SlotCounter
     /// Callbacks that resume accepting once a slot is free.
     private let waiting = NIOLockedValueBox<[@Sendable () -> Void]>([])
 
     /// A nil `limit` means unlimited.
     init(limit: Int?) {
-        self.slots = Slots(limit: limit)
+        self.slots = SlotCounter(limit: limit)
     }
 
     /// Whether connections have to be counted.

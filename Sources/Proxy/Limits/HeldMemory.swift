@@ -1,7 +1,7 @@
 import Synchronization
 
 /// The total size of the request data buffered by all event loops.
-final class HeldMemory: Sendable {
+final class RequestBufferBudget: Sendable {
     /// Above this total, bodies that could be streamed are no longer buffered.
     private static let gatheredMax = 64 << 20
 

@@ -6,7 +6,7 @@ import Synchronization
 ///
 /// glibc automatically releases only the free space at the top of each heap. After thousands of TLS connections, small
 /// objects pin that space, so the free pages below must be released explicitly.
-package final class IdleMemory: Sendable {
+package final class HeapTrimmer: Sendable {
     /// The time between checks.
     package static let interval = Duration.seconds(10)
     /// The free bytes allowed at the top of each heap.
@@ -16,7 +16,7 @@ package final class IdleMemory: Sendable {
     /// Blocks of at least this size are returned to the OS as soon as they are freed.
     private static let ownBlock: CInt = 1 << 20
 
-    private let review = Mutex(MemoryReview())
+    private let review = Mutex(HeapTrimPolicy())
 
     /// Sets the allocator's thresholds and disables transparent huge pages.
     package init() {
@@ -54,7 +54,7 @@ package final class IdleMemory: Sendable {
 /// Decides when to trim the heap.
 ///
 /// Page faults cost time, so memory that will soon be reused should stay.
-struct MemoryReview {
+struct HeapTrimPolicy {
     /// The smallest amount worth trimming.
     static let least = 8 << 20
 

@@ -14,8 +14,8 @@ extension ProxyServer {
     private static let tellingInterval = Duration.seconds(60)
 
     /// The node's connection limit and its inputs.
-    struct Room {
-        var ceiling: ConnectionCeiling
+    struct Capacity {
+        var ceiling: AdaptiveConnectionLimit
         /// The memory limit in bytes.
         let memory: Int
         /// Whether the instances of the host share that memory.
@@ -26,8 +26,8 @@ extension ProxyServer {
     }
 
     /// The limits and caches that a listener shares with the others.
-    func limits(_ slots: ListenerSlots) -> ListenerSettings.Limits {
-        ListenerSettings.Limits(
+    func limits(_ slots: ListenerConcurrencyLimits) -> ListenerSettings.SharedResources {
+        ListenerSettings.SharedResources(
             slots: slots,
             requests: self.requests,
             buckets: self.buckets,
@@ -41,13 +41,13 @@ extension ProxyServer {
     }
 
     /// Returns the initial capacity: half the descriptors, since each client may also need a backend connection.
-    static func room(_ node: Configuration.NodeSettings, loops: Int) -> Room {
+    static func room(_ node: Configuration.NodeSettings, loops: Int) -> Capacity {
         let files = ProcessLimits.raiseFiles() - self.ownFiles - self.ownFilesPerLoop * loops
         let most = node.maxConnections ?? max(loops, files / 2)
-        let ceiling = ConnectionCeiling(least: loops, most: most)
-        if let memory = node.maxMemory { return Room(ceiling: ceiling, memory: memory, isMemoryShared: false) }
+        let ceiling = AdaptiveConnectionLimit(least: loops, most: most)
+        if let memory = node.maxMemory { return Capacity(ceiling: ceiling, memory: memory, isMemoryShared: false) }
         let memory = ProcessLimits.memory
-        return Room(ceiling: ceiling, memory: memory.bytes, isMemoryShared: !memory.isOwn)
+        return Capacity(ceiling: ceiling, memory: memory.bytes, isMemoryShared: !memory.isOwn)
     }
 
     /// Checks memory and connections, and adapts the limit on connections; to be called every second.
@@ -59,7 +59,7 @@ extension ProxyServer {
             }.get()
             turnedAway &+= seen?.total ?? 0
             self.tell(seen?.abuses ?? [])
-            self.tell(seen?.refused ?? RefusedClients(), now: PoolSupervisor.now)
+            self.tell(seen?.refused ?? RejectedClientLog(), now: PoolSupervisor.now)
         }
         let memory = Double(ProcessLimits.memoryInUse ?? 0)
         // The instances share connections evenly, so each is taken to use as much memory as this one.

@@ -7,14 +7,14 @@ import Routing
 /// Aggregates the clients rejected by a TCP or UDP listener's limits until they are logged.
 ///
 /// They get no access log lines, since these limits exist to handle floods.
-struct RefusedClients: Sendable {
+struct RejectedClientLog: Sendable {
     struct Limit: Hashable, Sendable {
         let listener: String
-        let reason: AnswerReason
+        let reason: LocalResponseReason
     }
 
     /// The rejections by one limit.
-    struct Refusals: Sendable {
+    struct Rejections: Sendable {
         /// The address of the first client.
         let client: String
         /// The number of rejected connections or datagrams.
@@ -24,21 +24,21 @@ struct RefusedClients: Sendable {
     /// Seconds between two log lines about one limit.
     private static let interval = Duration.seconds(60)
 
-    private var refusals: [Limit: Refusals] = [:]
+    private var refusals: [Limit: Rejections] = [:]
     private var toldAt: [Limit: Duration] = [:]
 
     /// Records a rejection.
-    mutating func add(_ reason: AnswerReason, by client: IPAddress?, at listener: String) {
+    mutating func add(_ reason: LocalResponseReason, by client: IPAddress?, at listener: String) {
         let limit = Limit(listener: listener, reason: reason)
         guard self.refusals[limit] == nil else {
             self.refusals[limit]?.count += 1
             return
         }
-        self.refusals[limit] = Refusals(client: client?.text ?? "unknown")
+        self.refusals[limit] = Rejections(client: client?.text ?? "unknown")
     }
 
     /// Merges in another event loop's counts.
-    mutating func merge(_ other: RefusedClients) {
+    mutating func merge(_ other: RejectedClientLog) {
         for (limit, more) in other.refusals {
             if self.refusals[limit] == nil {
                 self.refusals[limit] = more
@@ -49,14 +49,14 @@ struct RefusedClients: Sendable {
     }
 
     /// Removes and returns all entries.
-    mutating func take() -> RefusedClients {
+    mutating func take() -> RejectedClientLog {
         guard !self.refusals.isEmpty else { return self }
-        defer { self = RefusedClients() }
+        defer { self = RejectedClientLog() }
         return self
     }
 
     /// Removes and returns the entries due for logging: the first rejection immediately, then a total per minute.
-    mutating func takeDue(now: Duration) -> [(limit: Limit, refusals: Refusals)] {
+    mutating func takeDue(now: Duration) -> [(limit: Limit, refusals: Rejections)] {
         self.toldAt = self.toldAt.filter { now - $0.value < Self.interval }
         let due = self.refusals.filter { self.toldAt[$0.key] == nil }
         for limit in due.keys {
@@ -69,7 +69,7 @@ struct RefusedClients: Sendable {
 
 extension ProxyServer {
     /// Merges in an event loop's rejections and logs those that are due.
-    func tell(_ refused: RefusedClients, now: Duration) {
+    func tell(_ refused: RejectedClientLog, now: Duration) {
         let due = self.refused.withLockedValue { all in
             all.merge(refused)
             return all.takeDue(now: now)

@@ -7,7 +7,7 @@ import Routing
 /// Responds with 503 and closes the connection when the node is overloaded.
 ///
 /// It waits for the request first, since clients treat an unsolicited response as an error. Confined to its event loop.
-final class TurnedAwayClient: TimedObject, ChannelInboundHandler, @unchecked Sendable {
+final class OverloadRejectionHandler: TimedObject, ChannelInboundHandler, @unchecked Sendable {
     typealias InboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer
 
@@ -28,7 +28,7 @@ final class TurnedAwayClient: TimedObject, ChannelInboundHandler, @unchecked Sen
     private var context: ChannelHandlerContext?
     private var isAnswered = false
 
-    init(_ entrance: Entrance, answers: Bool) {
+    init(_ entrance: ConnectionDispatcher, answers: Bool) {
         self.worker = entrance.worker
         self.listener = entrance.listener
         self.answers = answers
@@ -69,7 +69,7 @@ final class TurnedAwayClient: TimedObject, ChannelInboundHandler, @unchecked Sen
             connection: .close,
             hasBody: true,
             date: self.worker.httpDate(),
-            retryAfter: AnswerReason.overloaded.retryAfter
+            retryAfter: LocalResponseReason.overloaded.retryAfter
         )
     }
 
@@ -91,9 +91,9 @@ final class TurnedAwayClient: TimedObject, ChannelInboundHandler, @unchecked Sen
 }
 
 /// One event loop's view of the node's client connection limit.
-struct ClientRoom {
+struct ClientCapacity {
     /// The limit on client connections, common to all event loops.
-    var slots = Slots()
+    var slots = SlotCounter()
     var turnedAway = 0
     var turnedAwayTotal: UInt64 = 0
 }
@@ -109,6 +109,6 @@ extension Worker {
     func countTurnedAway(by listener: LoopListener) {
         self.clients.turnedAwayTotal &+= 1
         listener.metrics.accepted &+= 1
-        listener.metrics.reasons[Int(AnswerReason.overloaded.rawValue)] &+= 1
+        listener.metrics.reasons[Int(LocalResponseReason.overloaded.rawValue)] &+= 1
     }
 }

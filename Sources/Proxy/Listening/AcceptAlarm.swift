@@ -3,7 +3,7 @@ import NIOConcurrencyHelpers
 import NIOCore
 
 /// Logs a listener's accept errors, at most once a minute.
-final class AcceptAlarm: Sendable {
+final class AcceptErrorLogger: Sendable {
     /// Nanoseconds between two messages of one kind.
     private static let interval: UInt64 = 60_000_000_000
 

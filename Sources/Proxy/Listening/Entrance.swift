@@ -4,7 +4,7 @@ import HTTPWire
 import NIOCore
 
 /// Hands accepted connections to one listener on one event loop.
-struct Entrance: Sendable {
+struct ConnectionDispatcher: Sendable {
     let worker: Worker
     let listener: LoopListener
 
@@ -47,12 +47,12 @@ struct Entrance: Sendable {
         let isSecure = listener.settings.tls != nil
         let isPlain = !isSecure && !listener.settings.acceptProxy.contains(connection.client?.address)
         guard isPlain || listener.settings.streamRouter != nil && !isSecure, self.worker.hasRoomForClient else {
-            client.serve { try ClientChannel.configure($0, entrance: self) }
+            client.serve { try ClientChannelInitializer.configure($0, entrance: self) }
             return
         }
         // A reload may have changed the listener's protocol.
         if let router = listener.settings.streamRouter {
-            StreamConnection.begin(on: client, entrance: self, router: router)
+            TCPProxyStream.begin(on: client, entrance: self, router: router)
         } else {
             ClientConnection(worker: self.worker, listener: listener).begin(on: client)
         }

@@ -4,7 +4,7 @@ import ApusConfiguration
 ///
 /// Compiled routes store their group's index, so it must not change as other groups are added or removed. Some indices
 /// may be unused.
-struct GroupLayout: Sendable {
+struct RouteGroupLayout: Sendable {
     /// The routes by group index.
     ///
     /// Index 0 holds the configuration file's routes; unused indices are empty.
@@ -17,7 +17,7 @@ struct GroupLayout: Sendable {
     private let added: [(group: RouteGroup, index: Int)]
 
     /// Creates a layout that keeps the indices of the previous one, if any.
-    init(_ listener: Listener, former: GroupLayout?) {
+    init(_ listener: Listener, former: RouteGroupLayout?) {
         let (before, present) = (former?.added ?? [], Set(listener.added.map(ObjectIdentifier.init)))
         let known = Dictionary(before.map { (ObjectIdentifier($0.group), $0.index) }) { first, _ in first }
         var count = listener.added.isEmpty ? 1 : former?.routes.count ?? 1

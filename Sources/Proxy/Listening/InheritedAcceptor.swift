@@ -15,19 +15,19 @@ final class InheritedAcceptor: ConnectionAcceptor {
     private let connections: Connections
     private let broken = Atomic(false)
     private let thread: NIOLockedValueBox<SharedAcceptor?>
-    private let shared: SharedAccepting
+    private let shared: SharedAcceptState
 
     /// Distributes accepted connections.
     ///
     /// Used on the acceptor thread and the event loops.
     private final class Connections: Sendable {
-        let entrances: [Entrance]
-        let shared: SharedAccepting
+        let entrances: [ConnectionDispatcher]
+        let shared: SharedAcceptState
         let slots: ConnectionSlots
         let pending = Atomic(0)
         private let next = Atomic(0)
 
-        init(entrances: [Entrance], shared: SharedAccepting, slots: ConnectionSlots) {
+        init(entrances: [ConnectionDispatcher], shared: SharedAcceptState, slots: ConnectionSlots) {
             self.entrances = entrances
             self.shared = shared
             self.slots = slots
@@ -58,7 +58,7 @@ final class InheritedAcceptor: ConnectionAcceptor {
         }
     }
 
-    private init(connections: Connections, shared: SharedAccepting) {
+    private init(connections: Connections, shared: SharedAcceptState) {
         self.connections = connections
         self.shared = shared
         self.thread = NIOLockedValueBox(nil)
@@ -70,10 +70,10 @@ final class InheritedAcceptor: ConnectionAcceptor {
     /// or descriptor cannot be created, in which case the caller keeps the socket.
     static func start(
         _ socket: ListeningSocket,
-        entrances: [Entrance],
+        entrances: [ConnectionDispatcher],
         slots: ConnectionSlots,
-        shared: SharedAccepting,
-        alarm: AcceptAlarm
+        shared: SharedAcceptState,
+        alarm: AcceptErrorLogger
     ) throws -> InheritedAcceptor {
         let connections = Connections(entrances: entrances, shared: shared, slots: slots)
         let acceptor = InheritedAcceptor(connections: connections, shared: shared)

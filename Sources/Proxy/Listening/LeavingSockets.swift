@@ -9,7 +9,7 @@ import NIOCore
 /// sockets set `SO_REUSEPORT`, and prefers the more specific one, so the old socket can drain while the new one
 /// accepts. The option is set only while the new socket is opened; otherwise any process of the same user could steal
 /// connections.
-struct LeavingSockets {
+struct RetiringSockets {
     private let sockets: [ListeningSocket]
 
     init(_ sockets: [ListeningSocket] = []) { self.sockets = sockets }

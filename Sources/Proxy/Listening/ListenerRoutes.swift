@@ -7,11 +7,11 @@ import Routing
 /// When dynamic configuration changes, only the groups whose routes differ are recompiled.
 final class ListenerRoutes: Sendable {
     /// Listener-wide settings derived from its routes.
-    struct Needs {
+    struct Requirements {
         /// See `[Route].hiddenHeaders`.
         var hiddenHeaders: Set<String> = []
         /// Headers that are stripped only for one host pattern; the key nil stands for routes without a host.
-        var hiddenHeadersByHost: [Route.Host?: FieldNames] = [:]
+        var hiddenHeadersByHost: [Route.Host?: HeaderNameSet] = [:]
         var identityHeaders: Set<String> = []
         /// The names of query parameters that carry tokens.
         var tokenParameters: Set<String> = []
@@ -26,14 +26,14 @@ final class ListenerRoutes: Sendable {
         fileprivate init(_ routes: [Route], of listener: Listener) {
             self.hiddenHeaders = Set(routes.filter { !$0.hasHostScopedIdentity }.hiddenHeaders)
             for route in routes where route.hasHostScopedIdentity {
-                let names = FieldNames([route].hiddenHeaders)
+                let names = HeaderNameSet([route].hiddenHeaders)
                 self.hiddenHeadersByHost.merge(route.hostPatterns.map { ($0, names) }) { $0.union($1) }
             }
             self.identityHeaders = Set(routes.identityHeaders)
             self.tokenParameters = Set(routes.compactMap { $0.authentication?.tokenParameter })
             self.takesTunnels = routes.contains { !($0.upgrades ?? listener.upgrades).isEmpty }
             self.hasOwnOrigins = routes.contains { $0.crossOrigin != listener.crossOrigin }
-            self.namesChallenges = routes.contains(where: ChallengeResponder.isNamed(by:))
+            self.namesChallenges = routes.contains(where: HTTPChallengeResponder.isNamed(by:))
         }
 
         fileprivate mutating func add(_ other: Self) {
@@ -48,28 +48,28 @@ final class ListenerRoutes: Sendable {
     }
 
     private final class Group: Sendable {
-        let compiled: CompiledGroup
+        let compiled: CompiledRouteGroup
         /// Each route's access policy; empty if no route has one.
-        let access: [RouteAccess?]
-        let signInSites: [SignInGates.Site]
-        let needs: Needs
+        let access: [RouteAccessPolicy?]
+        let signInSites: [OIDCAuthenticatorSet.Site]
+        let needs: Requirements
 
-        init(_ compiled: CompiledGroup, of listener: Listener, findings: ProofCache, signIns: inout SignInGates?) throws
+        init(_ compiled: CompiledRouteGroup, of listener: Listener, findings: AuthResultCache, signIns: inout OIDCAuthenticatorSet?) throws
         {
-            let access = try compiled.routes.map { try RouteAccess($0, findings: findings, signIns: &signIns) }
+            let access = try compiled.routes.map { try RouteAccessPolicy($0, findings: findings, signIns: &signIns) }
             (self.compiled, self.access) = (compiled, access.contains { $0 != nil } ? access : [])
-            self.signInSites = SignInGates.Site.all(of: compiled.routes, access)
-            self.needs = Needs(compiled.routes, of: listener)
+            self.signInSites = OIDCAuthenticatorSet.Site.all(of: compiled.routes, access)
+            self.needs = Requirements(compiled.routes, of: listener)
         }
     }
 
     let router: Router
-    let needs: Needs
+    let needs: Requirements
     /// Nil where no listener of the node has `openid`.
-    let signIns: SignInGates?
+    let signIns: OIDCAuthenticatorSet?
     /// The error pages of the listener and its routes.
-    let shelf: PageShelf
-    let layout: GroupLayout
+    let shelf: ErrorPageCache
+    let layout: RouteGroupLayout
     private let groups: [Group]
     /// The settings that the groups were compiled for: the listener without its added routes and its TLS.
     private let model: Listener
@@ -77,22 +77,22 @@ final class ListenerRoutes: Sendable {
     /// Compiles a listener's routes, and throws if one is invalid.
     ///
     /// Pass the previous routes for reuse only if no files need to be reloaded.
-    init(_ listener: Listener, limiters: RateLimiterMaker, limits: ListenerSettings.Limits, former: ListenerRoutes?)
+    init(_ listener: Listener, limiters: LimiterFactory, limits: ListenerSettings.SharedResources, former: ListenerRoutes?)
         throws
     {
         var model = listener
         (model.added, model.tls) = ([], nil)
         let former = former?.model == model ? former : nil
-        (self.model, self.shelf) = (model, former?.shelf ?? PageShelf())
-        var signIns = former?.signIns ?? SignInGates(limits.signIns)
-        var prepared = PreparedRoutes(answers: listener.answers, shelf: self.shelf)
-        let layout = GroupLayout(listener, former: former?.layout)
-        var (groups, needs) = ([Group](), Needs())
+        (self.model, self.shelf) = (model, former?.shelf ?? ErrorPageCache())
+        var signIns = former?.signIns ?? OIDCAuthenticatorSet(limits.signIns)
+        var prepared = RouteSettingsCache(answers: listener.answers, shelf: self.shelf)
+        let layout = RouteGroupLayout(listener, former: former?.layout)
+        var (groups, needs) = ([Group](), Requirements())
         for (index, routes) in layout.routes.enumerated() {
             if let known = former?.groups.dropFirst(index).first, known.compiled.routes == routes {
                 groups.append(known)
             } else {
-                let compiled = try CompiledGroup(routes, group: index, limiters: limiters, prepared: &prepared)
+                let compiled = try CompiledRouteGroup(routes, group: index, limiters: limiters, prepared: &prepared)
                 groups.append(try Group(compiled, of: listener, findings: limits.findings, signIns: &signIns))
             }
             needs.add(groups[index].needs)
@@ -105,10 +105,10 @@ final class ListenerRoutes: Sendable {
     /// The access policies by group and route.
     ///
     /// A list is empty if none of its routes has one.
-    var access: [[RouteAccess?]] { self.groups.contains { !$0.access.isEmpty } ? self.groups.map(\.access) : [] }
+    var access: [[RouteAccessPolicy?]] { self.groups.contains { !$0.access.isEmpty } ? self.groups.map(\.access) : [] }
 
     /// The identity headers of the Ingresses for a request's host, and for the host pattern of its route; nil if there are none.
-    func hostScopedHeaders(for request: RequestView, at place: RoutePlace) -> FieldNames? {
+    func hostScopedHeaders(for request: RequestView, at place: RouteLocation) -> HeaderNameSet? {
         guard !self.needs.hiddenHeadersByHost.isEmpty else { return nil }
         var names = self.needs.hiddenHeadersByHost[.exact(request.normalizedHost)]
         for host in self.groups[place.group].compiled.routes.dropFirst(place.index).first?.hostPatterns ?? [] {
@@ -118,7 +118,7 @@ final class ListenerRoutes: Sendable {
     }
 
     /// Returns a route's tracing attributes and 1-based position in the listener, or nil if it does not exist.
-    func label(at place: RoutePlace) -> (isTraced: Bool, path: Route.Path?, number: Int)? {
+    func label(at place: RouteLocation) -> (isTraced: Bool, path: Route.Path?, number: Int)? {
         let routes = self.groups[place.group].compiled.routes
         guard place.index < routes.count else { return nil }
         let number = self.layout.starts[place.group] + place.index + 1

@@ -15,15 +15,15 @@ struct ListenerSettings: Sendable {
     ///
     /// A copy for subrequests replaces all three.
     var router: Router
-    var access: [[RouteAccess?]]
+    var access: [[RouteAccessPolicy?]]
     /// Nil where no listener of the node has `openid`.
-    var signIns: SignInGates?
+    var signIns: OIDCAuthenticatorSet?
     /// The CORS rules for requests without a route, if any.
-    var origins: OpenOrigins?
+    var origins: ListenerCORS?
     /// The identity headers that routes send to backends, if any.
     var identity: IdentityNames?
     /// The router of a TCP listener; nil for other protocols.
-    let streamRouter: StreamRouter?
+    let streamRouter: TCPRouter?
     let headLimits: HeadLimits
     let bodySizeMax: UInt64
     let headTimeout: UInt64
@@ -33,9 +33,9 @@ struct ListenerSettings: Sendable {
     let minRate: UInt64
     let fallbackHost: [UInt8]
     /// The listener's part of the loop detection token; see ``LoopMark``.
-    let loopMark: FixedText
+    let loopMark: PinnedString
     /// The `Via` header added to requests, if any.
-    let via: ViaField?
+    let via: ViaHeader?
     /// The protocols that clients may upgrade to.
     let upgrades: UpgradeProtocols
     /// The only peers that may connect; empty for all.
@@ -44,7 +44,7 @@ struct ListenerSettings: Sendable {
     let acceptProxy: AddressSet
     /// The proxies whose forwarding headers are trusted.
     let trustedProxies: AddressSet
-    let fieldTrust: FieldTrust
+    let fieldTrust: TrustedForwardingHeaders
     /// Whether `accept_proxy` or trusted proxies are configured.
     let looksAtPeers: Bool
     /// The TLS settings for new connections; nil without TLS.
@@ -61,78 +61,78 @@ struct ListenerSettings: Sendable {
     /// The query parameters that carry tokens on any route, which are removed from logs.
     let tokenParameters: Set<[UInt8]>?
     /// The limits on connections and requests.
-    let slots: ListenerSlots
+    let slots: ListenerConcurrencyLimits
     /// Responds to ACME HTTP-01 challenges before routing, if any are expected.
-    let challenges: ChallengeResponder?
+    let challenges: HTTPChallengeResponder?
     /// The limits that all requests have to pass; nil for none.
-    var gate: RequestGate?
+    var gate: ListenerRequestLimits?
     /// Nil for subrequests and standalone listeners.
     var bans: ListenerBans?
     /// The limits on each client of a tcp or udp listener; nil for none.
-    let arrivalLimits: ArrivalLimits?
+    let arrivalLimits: L4ClientLimits?
     /// The default response rules, which routes may override.
-    var answers: AnswerRules?
+    var answers: ResponsePolicy?
     /// Set only for UDP listeners.
-    let sessions: SessionSettings?
+    let sessions: UDPSessionSettings?
     /// Nil if tracing is disabled.
     let traces: TraceSettings?
     /// The configuration's maps; nil without any.
-    let maps: ValueMaps?
+    let maps: CompiledMaps?
 
     /// The names of identity headers.
     struct IdentityNames: Sendable {
         /// The headers stripped from client requests on every route.
-        let hidden: FieldNames
+        let hidden: HeaderNameSet
         /// All headers that authentication may set.
-        let proven: FieldNames
+        let proven: HeaderNameSet
 
-        init?(_ needs: ListenerRoutes.Needs) {
-            (self.hidden, self.proven) = (FieldNames(needs.hiddenHeaders), FieldNames(needs.identityHeaders))
+        init?(_ needs: ListenerRoutes.Requirements) {
+            (self.hidden, self.proven) = (HeaderNameSet(needs.hiddenHeaders), HeaderNameSet(needs.identityHeaders))
             if self.hidden.isEmpty && self.proven.isEmpty { return nil }
         }
     }
 
     /// The listener-level CORS rules.
-    struct OpenOrigins: Sendable {
-        let rules: CrossOriginRules
+    struct ListenerCORS: Sendable {
+        let rules: CORSRules
         /// Whether no route overrides the rules, so a preflight without a route can be allowed.
         let holdForAll: Bool
 
-        init?(_ listener: Listener, _ needs: ListenerRoutes.Needs) {
+        init?(_ listener: Listener, _ needs: ListenerRoutes.Requirements) {
             guard let cors = listener.crossOrigin else { return nil }
-            self.rules = CrossOriginRules(cors)
+            self.rules = CORSRules(cors)
             self.holdForAll = !needs.hasOwnOrigins
         }
     }
 
     /// The `Via` value for each HTTP version (RFC 9110 section 7.6.3).
-    struct ViaField: Sendable {
-        private let values: [FixedText]
+    struct ViaHeader: Sendable {
+        private let values: [PinnedString]
 
-        init(_ name: String) { self.values = ["1.0", "1.1", "2.0", "3.0"].map { FixedText("\($0) \(name)") } }
+        init(_ name: String) { self.values = ["1.0", "1.1", "2.0", "3.0"].map { PinnedString("\($0) \(name)") } }
 
-        subscript(version: HTTPVersion) -> FixedText { self.values[version.rawValue] }
+        subscript(version: HTTPVersion) -> PinnedString { self.values[version.rawValue] }
     }
 
     /// The counters and caches that a listener works with.
-    struct Limits {
+    struct SharedResources {
         /// The listener's own limits.
-        var slots: ListenerSlots
+        var slots: ListenerConcurrencyLimits
         /// The limit on all requests of the node; nil for none.
-        var requests: Slots?
+        var requests: SlotCounter?
         /// The node's token buckets for rate limits.
-        var buckets: BucketTable
+        var buckets: TokenBucketTable
         /// How many connections each client has, for limits on that.
-        var clients = ClientCounts()
+        var clients = ClientConnectionCounts()
         /// The cache of checked passwords and tokens.
-        var findings = ProofCache()
+        var findings = AuthResultCache()
         /// The node's ACME certificates, if any.
         var issued: IssuedCertificates?
         /// The configuration's maps; nil without any.
-        var maps: ValueMaps?
+        var maps: CompiledMaps?
         /// The node's ban table and the exempt address ranges.
-        var bans: (book: BanBook, excepted: [AddressRange])?
-        var signIns: SignIns?
+        var bans: (book: BanTable, excepted: [AddressRange])?
+        var signIns: OIDCSessionRegistry?
     }
 
     /// Compiles a listener's settings, and throws if a route is invalid.
@@ -143,29 +143,29 @@ struct ListenerSettings: Sendable {
         _ listener: Listener,
         fallbackHost: String,
         tls: ListenerTLS?,
-        limits: Limits? = nil,
+        limits: SharedResources? = nil,
         loopIdentity: String = "apus",
         former: ListenerRoutes? = nil
     ) throws {
         self.name = listener.name
-        self.loopMark = FixedText(LoopMark.place(node: loopIdentity, listener: listener.name))
-        self.via = listener.via.map { ViaField($0) }
-        let limits = limits ?? Limits(slots: ListenerSlots(listener), buckets: BucketTable(sets: 1))
+        self.loopMark = PinnedString(CDNLoopToken.place(node: loopIdentity, listener: listener.name))
+        self.via = listener.via.map { ViaHeader($0) }
+        let limits = limits ?? SharedResources(slots: ListenerConcurrencyLimits(listener), buckets: TokenBucketTable(sets: 1))
         self.slots = limits.slots
         let maker = limits.maker(for: listener)
         self.bans = maker.bans
-        self.arrivalLimits = ArrivalLimits(listener, maker: maker)
+        self.arrivalLimits = L4ClientLimits(listener, maker: maker)
         let routes = try ListenerRoutes(listener, limiters: maker, limits: limits, former: former)
         (self.routes, self.router, self.access, self.signIns) = (routes, routes.router, routes.access, routes.signIns)
         let needs = routes.needs
-        self.challenges = ChallengeResponder(limits.issued, listener: listener, isRouted: needs.namesChallenges)
-        self.gate = RequestGate(listener, maker: maker, limits: limits)
+        self.challenges = HTTPChallengeResponder(limits.issued, listener: listener, isRouted: needs.namesChallenges)
+        self.gate = ListenerRequestLimits(listener, maker: maker, limits: limits)
         self.traces = TraceSettings(listener)
         self.maps = limits.maps
-        self.answers = try AnswerRules(listener.answers, shelf: routes.shelf)
-        self.origins = OpenOrigins(listener, needs)
+        self.answers = try ResponsePolicy(listener.answers, shelf: routes.shelf)
+        self.origins = ListenerCORS(listener, needs)
         self.identity = IdentityNames(needs)
-        self.streamRouter = listener.streams.map { StreamRouter($0) }
+        self.streamRouter = listener.streams.map { TCPRouter($0) }
         let head = listener.limits
         self.headLimits = HeadLimits(headerSize: head.headerSize, headerFields: head.headerFields)
         self.bodySizeMax = listener.limits.bodySize.map { UInt64($0) } ?? .max
@@ -176,7 +176,7 @@ struct ListenerSettings: Sendable {
         self.acceptFrom = AddressSet(listener.acceptFrom)
         self.acceptProxy = AddressSet(listener.acceptProxy)
         self.trustedProxies = AddressSet(listener.trustedProxies)
-        self.fieldTrust = FieldTrust(listener)
+        self.fieldTrust = TrustedForwardingHeaders(listener)
         self.looksAtPeers = !self.acceptProxy.isEmpty || !self.trustedProxies.isEmpty
         self.fallbackHost = Array(fallbackHost.utf8)
         self.upgrades = UpgradeProtocols(listener.upgrades)
@@ -192,20 +192,20 @@ struct ListenerSettings: Sendable {
         self.handshakes = (handshakes.limit, handshakes.timeout.nanoseconds)
         self.asksForCertificates = listener.tls?.clientCertificates != nil
         self.strictTransport = listener.tls?.hsts.map { Array($0.fieldValue.utf8) }
-        self.sessions = SessionSettings(listener)
+        self.sessions = UDPSessionSettings(listener)
         self.tokenParameters = needs.tokenParameters.isEmpty ? nil : Set(needs.tokenParameters.map { Array($0.utf8) })
     }
 }
 
-extension ListenerSettings.Limits {
-    fileprivate func maker(for listener: Listener) -> RateLimiterMaker {
+extension ListenerSettings.SharedResources {
+    fileprivate func maker(for listener: Listener) -> LimiterFactory {
         let bans = self.bans.map { ListenerBans(listener, excepted: $0.excepted, book: $0.book, buckets: self.buckets) }
-        return RateLimiterMaker(listener: listener.name, table: self.buckets, clients: self.clients, bans: bans)
+        return LimiterFactory(listener: listener.name, table: self.buckets, clients: self.clients, bans: bans)
     }
 }
 
-extension RequestGate {
-    fileprivate convenience init?(_ listener: Listener, maker: RateLimiterMaker, limits: ListenerSettings.Limits) {
+extension ListenerRequestLimits {
+    fileprivate convenience init?(_ listener: Listener, maker: LimiterFactory, limits: ListenerSettings.SharedResources) {
         self.init(
             limits: maker.limits(listener.rateLimit, listener.clientLimit, bans: listener.bans),
             slots: [listener.maxRequests.map { _ in limits.slots.requests }, limits.requests].compactMap(\.self)
@@ -228,7 +228,7 @@ extension HTTP3Configuration {
     }
 }
 
-extension FieldTrust {
+extension TrustedForwardingHeaders {
     /// The headers that a listener accepts from its trusted proxies.
     init(_ listener: Listener) {
         self = .forwarded

@@ -13,13 +13,13 @@ final class LoopListener: @unchecked Sendable {
     var settings: ListenerSettings {
         didSet {
             self.routeCounts.replace(oldValue.routes, by: self.settings.routes)
-            self.proven = self.settings.identity.map { ProvenFields($0.hidden) }
+            self.proven = self.settings.identity.map { IdentityHeaders($0.hidden) }
         }
     }
     /// The configuration's maps; nil without any.
-    private(set) var maps: LoopMaps?
+    private(set) var maps: MapEvaluator?
     /// The identity headers of an unauthenticated request, or nil if the listener has none.
-    private(set) var proven: ProvenFields?
+    private(set) var proven: IdentityHeaders?
     /// The pools, in the order that the settings' routes refer to; replaced together with the settings.
     var pools: [LoopPool] = []
     /// Whether a reload has removed the listener.
@@ -41,7 +41,7 @@ final class LoopListener: @unchecked Sendable {
     init(_ settings: ListenerSettings) {
         self.settings = settings
         self.trust = settings.tls?.clientTrust
-        self.proven = settings.identity.map { ProvenFields($0.hidden) }
+        self.proven = settings.identity.map { IdentityHeaders($0.hidden) }
     }
 
     var name: String { self.settings.name }
@@ -59,7 +59,7 @@ extension LoopListener {
     func turnsAway(_ peer: IPAddress?) -> Bool {
         let isAccepted = self.settings.acceptFrom.isEmpty || self.settings.acceptFrom.contains(peer)
         guard !isAccepted || self.settings.bans?.turnsAway(peer) == true else { return false }
-        self.metrics.reasons[Int((isAccepted ? AnswerReason.banned : .notAccepted).rawValue)] &+= 1
+        self.metrics.reasons[Int((isAccepted ? LocalResponseReason.banned : .notAccepted).rawValue)] &+= 1
         return true
     }
 
@@ -78,8 +78,8 @@ extension LoopListener {
     }
 
     /// Instantiates the settings' maps with the event loop's scan budget.
-    func takeMaps(budget: ScanBudget) {
-        self.maps = self.settings.maps.map { LoopMaps($0, budget: budget) }
+    func takeMaps(budget: MatchBudget) {
+        self.maps = self.settings.maps.map { MapEvaluator($0, budget: budget) }
     }
 
     /// Drains existing connections if the trusted client CAs have changed.

@@ -22,11 +22,11 @@ struct OpenListener: Sendable {
     var tls: ListenerTLS?
     var routes: ListenerRoutes
     /// The connection and request limits, shared by all sockets of one listener.
-    var slots: ListenerSlots
+    var slots: ListenerConcurrencyLimits
     /// Nil once the listener has been stopped.
     var acceptor: (any ConnectionAcceptor)?
     /// One dispatcher per event loop.
-    var entrances: [Entrance] = []
+    var entrances: [ConnectionDispatcher] = []
     /// The HTTP/3 acceptors.
     ///
     /// Only a listener's first socket has any.
@@ -57,10 +57,10 @@ extension ProxyServer {
     ///
     /// `retiring` sockets may still hold the address. Throws ``ListeningSocket/Failure`` or a route error, leaving
     /// nothing open.
-    func bind(_ listener: Listener, beside leaving: LeavingSockets = LeavingSockets()) throws -> [BoundListener] {
+    func bind(_ listener: Listener, beside leaving: RetiringSockets = RetiringSockets()) throws -> [BoundListener] {
         var bound: [BoundListener] = []
         let tls = try listener.tls.map { try ListenerTLS($0, issued: self.issued) }
-        let slots = ListenerSlots(listener)
+        let slots = ListenerConcurrencyLimits(listener)
         let isUDP = listener.sessions != nil
         let kind: InheritedSocket.Kind = isUDP ? .datagram : .stream
         do {
@@ -98,7 +98,7 @@ extension ProxyServer {
     private func openSockets(
         of listener: Listener,
         at address: Endpoint,
-        beside leaving: LeavingSockets,
+        beside leaving: RetiringSockets,
         attempts: Int = 8
     ) throws -> (ListeningSocket, [QUICSockets]) {
         let socket = listener.sessions != nil ? try DatagramSocket.reserve(address) : try leaving.open(address)
@@ -114,7 +114,7 @@ extension ProxyServer {
     private func settle(
         _ listener: Listener,
         tls: ListenerTLS?,
-        slots: ListenerSlots,
+        slots: ListenerConcurrencyLimits,
         on socket: ListeningSocket
     ) throws -> BoundListener {
         do {
@@ -163,18 +163,18 @@ extension ProxyServer {
     }
 
     /// Adds the listener to all event loops.
-    private func entrances(of bound: BoundListener) async throws -> [Entrance] {
-        var entrances: [Entrance] = []
+    private func entrances(of bound: BoundListener) async throws -> [ConnectionDispatcher] {
+        var entrances: [ConnectionDispatcher] = []
         for worker in self.workers {
-            let entrance = Entrance(worker: worker, listener: LoopListener(bound.settings))
+            let entrance = ConnectionDispatcher(worker: worker, listener: LoopListener(bound.settings))
             entrances.append(entrance)
             try await worker.eventLoop.submit { worker.add(entrance.listener) }.get()
         }
         return entrances
     }
 
-    private func acceptor(of bound: BoundListener, entrances: [Entrance]) async throws -> any ConnectionAcceptor {
-        let alarm = AcceptAlarm(listener: bound.listener.name, logger: self.logger)
+    private func acceptor(of bound: BoundListener, entrances: [ConnectionDispatcher]) async throws -> any ConnectionAcceptor {
+        let alarm = AcceptErrorLogger(listener: bound.listener.name, logger: self.logger)
         if let sessions = bound.settings.sessions {
             return try await DatagramAcceptor.start(bound, settings: sessions, entrances: entrances, alarm: alarm)
         }

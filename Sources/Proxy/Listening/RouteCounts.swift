@@ -5,7 +5,7 @@ struct RouteCounts {
     /// The counts by group and route, grown on demand.
     private var counts: [[UInt64]] = []
 
-    mutating func count(_ place: RoutePlace) {
+    mutating func count(_ place: RouteLocation) {
         while self.counts.count <= place.group { self.counts.append([]) }
         while self.counts[place.group].count <= place.index { self.counts[place.group].append(0) }
         self.counts[place.group][place.index] &+= 1

@@ -15,8 +15,8 @@ final class SocketAcceptor: SocketSource, ConnectionAcceptor, @unchecked Sendabl
     let socket: ListeningSocket
     private let loop: SocketLoop
     private let listener: LoopListener
-    private let entrances: [Entrance]
-    private let alarm: AcceptAlarm
+    private let entrances: [ConnectionDispatcher]
+    private let alarm: AcceptErrorLogger
     private var next = 0
     /// Whether the socket is registered with epoll.
     private var isWatching = false
@@ -27,8 +27,8 @@ final class SocketAcceptor: SocketSource, ConnectionAcceptor, @unchecked Sendabl
         _ socket: ListeningSocket,
         loop: SocketLoop,
         listener: LoopListener,
-        entrances: [Entrance],
-        alarm: AcceptAlarm
+        entrances: [ConnectionDispatcher],
+        alarm: AcceptErrorLogger
     ) {
         self.socket = socket
         self.loop = loop
@@ -42,9 +42,9 @@ final class SocketAcceptor: SocketSource, ConnectionAcceptor, @unchecked Sendabl
     /// Throws `IOError` if the socket cannot be registered, or the event loop's error if it has shut down.
     static func start(
         _ socket: ListeningSocket,
-        on first: Entrance,
-        entrances: [Entrance],
-        alarm: AcceptAlarm
+        on first: ConnectionDispatcher,
+        entrances: [ConnectionDispatcher],
+        alarm: AcceptErrorLogger
     ) async throws -> SocketAcceptor {
         let loop = first.worker.sockets
         let acceptor = SocketAcceptor(

@@ -10,7 +10,7 @@ final class AccessLog: Sendable {
     let format: Configuration.Log.AccessFormat
     let output: LogOutput
     /// Nil for the JSON format.
-    let template: AccessTemplate?
+    let template: AccessLogTemplate?
     /// Whether secrets in URLs are redacted by ``ShownURL``.
     let redacts: Bool
     /// The maximum line length in bytes, including the line feed.
@@ -20,8 +20,8 @@ final class AccessLog: Sendable {
     /// Returns nil if access logging is off.
     ///
     /// The previous log's output is reused if the destination is unchanged.
-    init?(_ log: Configuration.Log, former: AccessLog? = nil, counts: LogCounts) {
-        let place: LogOutput.Place
+    init?(_ log: Configuration.Log, former: AccessLog? = nil, counts: LogLossCounters) {
+        let place: LogOutput.Destination
         switch log.access {
         case .off: return nil
         case .stdout: place = .descriptor(1)
@@ -37,7 +37,7 @@ final class AccessLog: Sendable {
         self.lineMax = place.lineMax(log.messageMax)
         self.template =
             if case .template(let template) = log.accessFormat {
-                AccessTemplate(template, redacts: log.redactsAccess, isForOutput: log.access == .stdout)
+                AccessLogTemplate(template, redacts: log.redactsAccess, isForOutput: log.access == .stdout)
             } else {
                 nil
             }

@@ -4,7 +4,7 @@ import Routing
 import Tracing
 
 /// The result of an exchange, TCP connection or UDP session, as values for access log templates.
-struct AccessOutcome {
+struct AccessLogOutcome {
     /// The authenticated user, or empty.
     var user = ""
     /// The response status, or 0 if there was no response.
@@ -12,10 +12,10 @@ struct AccessOutcome {
     var callStatus: Int?
     var pool: LoopPool?
     /// The last backend; nil when there was none.
-    var backend: BackendShared?
-    var reason: AnswerReason?
-    var end: SessionEnd?
-    var fault: AnswerFault?
+    var backend: SharedBackend?
+    var reason: LocalResponseReason?
+    var end: UDPSessionEndReason?
+    var fault: InvalidResponseError?
     var failedAttempts = ""
     var trace: TraceContext?
     var retries = 0
@@ -28,7 +28,7 @@ struct AccessOutcome {
     var total: UInt64 = 0
 
     /// Formats a value, or returns nil if it is absent.
-    func text(_ value: Template.LogValue) -> String? {
+    func text(_ value: Template.LogVariable) -> String? {
         switch value {
         case .user: self.user.isEmpty ? nil : self.user
         case .status: self.status == 0 ? nil : "\(self.status)"

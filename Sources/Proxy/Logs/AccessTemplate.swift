@@ -7,25 +7,25 @@ import Routing
 ///
 /// The request head is released before the line is written, so its values are captured in a per-exchange buffer,
 /// length-prefixed and in a fixed order. All other values are read at the end.
-struct AccessTemplate: Sendable {
+struct AccessLogTemplate: Sendable {
     private enum Part: Sendable {
         case text([UInt8])
         /// The index of a captured value.
         case kept(Int, fallback: [UInt8])
-        case known(Template.LogValue, fallback: [UInt8])
+        case known(Template.LogVariable, fallback: [UInt8])
     }
 
     /// A value that is captured before the line is written.
-    private enum Kept: Sendable {
-        case value(Template.Value)
-        case logged(Template.LogValue)
+    private enum CapturedValue: Sendable {
+        case value(Template.Variable)
+        case logged(Template.LogVariable)
     }
 
     private let parts: [Part]
     /// The values captured for every client.
-    private let ofClient: [Kept]
+    private let ofClient: [CapturedValue]
     /// The values captured from a request or from the start of a TCP stream.
-    private let ofRequest: [Kept]
+    private let ofRequest: [CapturedValue]
     /// Whether values need JSON escaping.
     private let isJSON: Bool
     /// Whether secrets in URLs are redacted by ``ShownURL``.
@@ -37,8 +37,8 @@ struct AccessTemplate: Sendable {
         self.redacts = redacts
         self.mayHavePriority = isForOutput
         self.isJSON = if case .text(let text)? = template.parts.first { text.hasPrefix("{") } else { false }
-        var ofClient: [Kept] = []
-        var ofRequest: [Kept] = []
+        var ofClient: [CapturedValue] = []
+        var ofRequest: [CapturedValue] = []
         // Indices of request values count from -1 down until it is known how many client values come before them.
         var parts: [Part] = []
         for part in template.parts {
@@ -83,7 +83,7 @@ struct AccessTemplate: Sendable {
         commonTime: String,
         client: String,
         listener: String,
-        tls: (any ClientSecurity)?
+        tls: (any ClientTLSInfo)?
     ) {
         for value in self.ofClient {
             switch value {
@@ -112,7 +112,7 @@ struct AccessTemplate: Sendable {
                 }
             case .value(.query) where self.redacts:
                 Self.keep(in: &line) { line in
-                    ShownURL.pieces(ofQuery: head.query.slice(of: bytes)) { line.writeBytes($0) }
+                    URLRedactor.pieces(ofQuery: head.query.slice(of: bytes)) { line.writeBytes($0) }
                 }
             case .logged(.request):
                 Self.keep(in: &line) { line in
@@ -158,7 +158,7 @@ struct AccessTemplate: Sendable {
 
     private func write(url: UnsafeRawBufferPointer, to line: inout ByteBuffer) {
         if self.redacts {
-            ShownURL.pieces(of: url) { line.writeBytes($0) }
+            URLRedactor.pieces(of: url) { line.writeBytes($0) }
         } else {
             line.writeBytes(url)
         }
@@ -186,7 +186,7 @@ struct AccessTemplate: Sendable {
     // MARK: Writing the line
 
     /// Writes the line from the captured values and the outcome, truncating it to the maximum length.
-    func finish(_ kept: ByteBuffer, _ outcome: AccessOutcome, lineMax: Int = .max, into output: inout [UInt8]) {
+    func finish(_ kept: ByteBuffer, _ outcome: AccessLogOutcome, lineMax: Int = .max, into output: inout [UInt8]) {
         var rest = kept
         var values: [ByteBuffer] = []
         // A request that was rejected unparsed has only the client values.
@@ -199,14 +199,14 @@ struct AccessTemplate: Sendable {
         guard output.count - start > lineMax else { return }
         let line = Array(output[start...])
         output.removeSubrange(start...)
-        output += LongLine(line, values: self.places(values, outcome), isJSON: self.isJSON).shortened(to: lineMax)
+        output += LogLineTruncator(line, values: self.places(values, outcome), isJSON: self.isJSON).shortened(to: lineMax)
     }
 
     /// Writes one template part, and returns whether it was a variable value.
     private func write(
         _ part: Part,
         _ values: [ByteBuffer],
-        _ outcome: AccessOutcome,
+        _ outcome: AccessLogOutcome,
         to output: inout [UInt8]
     ) -> Bool {
         switch part {
@@ -230,7 +230,7 @@ struct AccessTemplate: Sendable {
     }
 
     /// Returns the ranges of the values that may be truncated.
-    private func places(_ values: [ByteBuffer], _ outcome: AccessOutcome) -> [Range<Int>] {
+    private func places(_ values: [ByteBuffer], _ outcome: AccessLogOutcome) -> [Range<Int>] {
         var line: [UInt8] = []
         return self.parts.compactMap { part in
             let start = line.count
@@ -271,7 +271,7 @@ struct AccessTemplate: Sendable {
     }
 }
 
-extension Template.Value {
+extension Template.Variable {
     /// Whether the value may derive from an identity header.
     fileprivate var mayBeProven: Bool {
         switch self {
@@ -283,11 +283,11 @@ extension Template.Value {
     }
 }
 
-extension Template.LogValue {
-    fileprivate enum Moment { case connection, request, end }
+extension Template.LogVariable {
+    fileprivate enum CaptureStage { case connection, request, end }
 
     /// When the value is known.
-    fileprivate var moment: Moment {
+    fileprivate var moment: CaptureStage {
         switch self {
         case .time, .commonTime, .listener, .client, .tlsVersion: .connection
         case .method, .target, .protocol, .userAgent, .referer, .request, .serverName: .request

@@ -1,7 +1,7 @@
 import NIOCore
 
 /// Appends short strings and numbers to preallocated memory, so that capacity is checked only once.
-struct LinePen {
+struct LogLineWriter {
     private let start: UnsafeMutableRawPointer
     private var end: UnsafeMutableRawPointer
 
@@ -48,10 +48,10 @@ struct LinePen {
 extension ByteBuffer {
     /// Calls `body` with a writer that may append up to `maxLength` bytes.
     @inline(__always)
-    mutating func write(room: Int, _ body: (inout LinePen) -> Void) {
+    mutating func write(room: Int, _ body: (inout LogLineWriter) -> Void) {
         self.writeWithUnsafeMutableBytes(minimumWritableBytes: room) { place in
             guard let start = place.baseAddress else { return 0 }
-            var pen = LinePen(start)
+            var pen = LogLineWriter(start)
             body(&pen)
             assert(pen.count <= room)
             return pen.count

@@ -3,7 +3,7 @@ import Base
 /// Truncates an access log line that its consumer would otherwise split or drop.
 ///
 /// The longest values are shortened, so that all fields and quotes are preserved.
-struct LongLine {
+struct LogLineTruncator {
     /// The line with the line feed at its end.
     private let line: [UInt8]
     /// The ordered ranges of the escaped values.
@@ -19,7 +19,7 @@ struct LongLine {
     init(_ line: [UInt8], values: [Range<Int>], isJSON: Bool) {
         self.line = line
         self.values = values
-        self.mark = Array((isJSON ? "\\u2026" : PlainText.mark).utf8)
+        self.mark = Array((isJSON ? "\\u2026" : TextSanitizer.mark).utf8)
         self.remark = []
     }
 
@@ -43,7 +43,7 @@ struct LongLine {
     func shortened(to sizeMax: Int) -> [UInt8] {
         let lengths = self.values.map(\.count)
         let others = self.line.count - lengths.reduce(0, +) + self.remark.count
-        let most = TextShares.most(for: lengths, in: sizeMax - others)
+        let most = TruncationBudget.most(for: lengths, in: sizeMax - others)
         var output: [UInt8] = []
         output.reserveCapacity(sizeMax)
         var offset = 0

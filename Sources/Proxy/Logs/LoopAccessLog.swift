@@ -15,7 +15,7 @@ final class LoopAccessLog: @unchecked Sendable {
     private static let batchSize = 32_768
 
     let log: AccessLog
-    private let template: AccessTemplate?
+    private let template: AccessLogTemplate?
     private var batch: [UInt8] = []
     private var clock = WallClock()
     /// Whether a reload has replaced this log, so that only earlier exchanges still write to it.
@@ -29,7 +29,7 @@ final class LoopAccessLog: @unchecked Sendable {
     // MARK: A request's line
 
     /// Begins a line, with the time, the client and the listener.
-    func begin(_ line: inout ByteBuffer, client: String, listener: String, tls: (any ClientSecurity)? = nil) {
+    func begin(_ line: inout ByteBuffer, client: String, listener: String, tls: (any ClientTLSInfo)? = nil) {
         let milliseconds = self.clock.update()
         guard self.template == nil else {
             self.beginTemplate(&line, milliseconds, client: client, listener: listener, tls: tls)
@@ -60,7 +60,7 @@ final class LoopAccessLog: @unchecked Sendable {
         _ milliseconds: Int,
         client: String,
         listener: String,
-        tls: (any ClientSecurity)?
+        tls: (any ClientTLSInfo)?
     ) {
         self.template?.begin(
             &line,
@@ -121,7 +121,7 @@ final class LoopAccessLog: @unchecked Sendable {
 
     private func write(url: UnsafeRawBufferPointer, hasQuery: Bool = true, to line: inout ByteBuffer) {
         if hasQuery, self.log.redacts {
-            ShownURL.pieces(of: url) { line.writeEscaped($0) }
+            URLRedactor.pieces(of: url) { line.writeEscaped($0) }
         } else {
             line.writeEscaped(url)
         }
@@ -139,18 +139,18 @@ final class LoopAccessLog: @unchecked Sendable {
         _ line: inout ByteBuffer,
         record: ExchangeRecord,
         user: String = "",
-        reason: AnswerReason?,
-        fault: AnswerFault? = nil,
+        reason: LocalResponseReason?,
+        fault: InvalidResponseError? = nil,
         failedAttempts: String = "",
         trace: TraceContext? = nil,
         pool: LoopPool?,
-        backend: BackendShared?,
+        backend: SharedBackend?,
         requestBytes: UInt64,
         now: UInt64
     ) {
         let total = now &- record.started
         if let template = self.template {
-            let outcome = AccessOutcome(
+            let outcome = AccessLogOutcome(
                 user: user,
                 status: record.status,
                 callStatus: record.callStatus,
@@ -224,7 +224,7 @@ final class LoopAccessLog: @unchecked Sendable {
     }
 
     /// Writes pool and backend, and the reason if the request failed.
-    func writePlace(pool: LoopPool?, backend: BackendShared?, reason: AnswerReason?, to line: inout ByteBuffer) {
+    func writePlace(pool: LoopPool?, backend: SharedBackend?, reason: LocalResponseReason?, to line: inout ByteBuffer) {
         if let pool {
             line.writeStaticString(",\"pool\":\"")
             line.writeEscaped(pool.settings.name)
@@ -260,7 +260,7 @@ final class LoopAccessLog: @unchecked Sendable {
         _ line: inout ByteBuffer,
         version: StaticString,
         serverName: String? = nil,
-        outcome: @autoclosure () -> AccessOutcome
+        outcome: @autoclosure () -> AccessLogOutcome
     ) -> Bool {
         guard let template = self.template else { return false }
         template.describe(&line, version: version, serverName: serverName)
@@ -268,7 +268,7 @@ final class LoopAccessLog: @unchecked Sendable {
         return true
     }
 
-    private func append(_ kept: ByteBuffer, _ template: AccessTemplate, _ outcome: AccessOutcome) {
+    private func append(_ kept: ByteBuffer, _ template: AccessLogTemplate, _ outcome: AccessLogOutcome) {
         template.finish(kept, outcome, lineMax: self.log.lineMax, into: &self.batch)
         self.lineAppended()
     }
@@ -279,7 +279,7 @@ final class LoopAccessLog: @unchecked Sendable {
         if line.readableBytes <= self.log.lineMax {
             line.withUnsafeReadableBytes { self.batch.append(contentsOf: $0) }
         } else {
-            self.batch += LongLine(object: Array(line.readableBytesView)).shortened(to: self.log.lineMax)
+            self.batch += LogLineTruncator(object: Array(line.readableBytesView)).shortened(to: self.log.lineMax)
         }
         self.lineAppended()
     }

@@ -4,8 +4,8 @@ import EventLoops
 import NIOCore
 
 /// Creates the data plane's workers and their event loops.
-package struct LoopStart: Sendable {
-    let workers: @Sendable (AccessLog?, AnswerBook, inout FastGenerator) throws -> [Worker]
+package struct WorkerFactory: Sendable {
+    let workers: @Sendable (AccessLog?, ErrorResponseWriter, inout FastGenerator) throws -> [Worker]
 
     /// Runs each event loop on a dedicated thread until ``ProxyServer/shutdown()``.
     ///
@@ -25,7 +25,7 @@ extension Worker {
     static func start(
         count: Int,
         log: AccessLog?,
-        answers: AnswerBook,
+        answers: ErrorResponseWriter,
         random: inout FastGenerator
     ) throws -> [Worker] {
         var workers: [Worker] = []

@@ -19,9 +19,9 @@ final class Worker: @unchecked Sendable {
     let connector: Connector
     let parser = HeadParser()
     /// Memory that HTTP/2 connections share.
-    let frames = FrameMemory()
+    let frames = HTTP2SharedBuffers()
     /// The budget for finding the route of one request; reused for the next.
-    let scanBudget = ScanBudget()
+    let scanBudget = MatchBudget()
     var random: FastGenerator
     var buffers = BufferPool()
     /// Buffers for response heads and small bodies.
@@ -31,9 +31,9 @@ final class Worker: @unchecked Sendable {
     private(set) var listeners: [LoopListener] = []
     /// The access log for new exchanges, if any.
     private(set) var accessLog: LoopAccessLog?
-    let answers: AnswerBook
-    let files = FilesOfTurn()
-    let requests = LoopRequests()
+    let answers: ErrorResponseWriter
+    let files = PerIterationFileCache()
+    let requests = RequestRecorder()
     var spans = LoopSpans()
     /// The loop's UDP state; nil in tests without real sockets.
     let datagrams: LoopDatagrams?
@@ -52,16 +52,16 @@ final class Worker: @unchecked Sendable {
     /// Idle exchange objects for reuse.
     private var spareExchanges: [Exchange] = []
     /// All HTTP/2 and HTTP/3 client connections.
-    private var multiplexed: [ObjectIdentifier: any DownstreamParent] = [:]
+    private var multiplexed: [ObjectIdentifier: any MultiplexedClientConnection] = [:]
     private(set) var connectionCount = 0
     /// The node's client connection limit and this loop's rejection counts.
-    var clients = ClientRoom()
+    var clients = ClientCapacity()
     /// HTTP/2 and HTTP/3 abuse that has not been logged yet.
-    var abuses = AbuseNotes()
+    var abuses = AbuseLogBuffer()
     /// TCP and UDP limit rejections that have not been logged yet.
-    var refused = RefusedClients()
+    var refused = RejectedClientLog()
     /// The streams of tcp listeners.
-    let streams = StreamList()
+    let streams = TCPStreamList()
     /// The number of exchanges and streams in progress.
     var exchangeCount = 0
     /// The number of idle backend connections kept briefly beyond their pools' `keepalive` limits.
@@ -71,13 +71,13 @@ final class Worker: @unchecked Sendable {
     /// The request bytes buffered on this loop, such as for body routing and mirroring.
     var heldBytes = 0 { didSet { self.held.change(by: self.heldBytes - oldValue) } }
     /// The total across all event loops.
-    private(set) var held = HeldMemory()
+    private(set) var held = RequestBufferBudget()
     /// Beyond this limit, mirroring stops and requests that need more buffering for routing get 503.
     private static let heldBytesMax = 64 << 20
     var mayHold: Bool { self.heldBytes < Self.heldBytesMax }
     /// Whether bodies that could be streamed may be buffered.
     var mayGather: Bool { self.mayHold && self.held.hasRoom }
-    private(set) lazy var compression = CompressionLane(eventLoop: self.eventLoop)
+    private(set) lazy var compression = CompressionScheduler(eventLoop: self.eventLoop)
     private var peers: [Worker] = []
     private var clock = WallClock()
 
@@ -86,7 +86,7 @@ final class Worker: @unchecked Sendable {
         eventLoop: any EventLoop,
         seed: UInt64,
         accessLog: LoopAccessLog?,
-        answers: AnswerBook,
+        answers: ErrorResponseWriter,
         datagrams: LoopDatagrams? = nil,
         clock: LoopClock = LoopClock(),
         connector: Connector = Connector()
@@ -123,7 +123,7 @@ final class Worker: @unchecked Sendable {
     /// active exchanges finish on the old pool. `snapshots` covers the new pools. `settings` is keyed by each
     /// listener's old name.
     func apply(
-        _ pools: ListPatch<PoolShared>,
+        _ pools: ListPatch<SharedPool>,
         snapshots: [ObjectIdentifier: PoolSnapshot],
         settings: [String: ListenerSettings] = [:]
     ) {
@@ -154,7 +154,7 @@ final class Worker: @unchecked Sendable {
     }
 
     /// Nil for a pool that a reload has replaced.
-    private func pool(of shared: PoolShared) -> LoopPool? { self.poolsByShared[ObjectIdentifier(shared)] }
+    private func pool(of shared: SharedPool) -> LoopPool? { self.poolsByShared[ObjectIdentifier(shared)] }
 
     func add(_ listener: LoopListener) {
         listener.pools = self.pools
@@ -207,14 +207,14 @@ final class Worker: @unchecked Sendable {
     }
 
     /// Retires connections to a backend's old address after it changes.
-    func backendMoved(_ backend: BackendShared, of shared: PoolShared) {
+    func backendMoved(_ backend: SharedBackend, of shared: SharedPool) {
         self.datagrams?.backendMoved(backend, now: self.now)
         guard let pool = self.pool(of: shared) else { return }
         for own in pool.usedBackends where own.shared === backend { pool.renewConnections(to: own) }
     }
 
     /// Closes a backend's idle connections and returns their number.
-    func closeKept(to backend: BackendShared, of shared: PoolShared) -> Int {
+    func closeKept(to backend: SharedBackend, of shared: SharedPool) -> Int {
         guard let pool = self.pool(of: shared), !pool.settings.isHTTP2,
             let own = pool.backends.first(where: { $0.shared === backend })
         else { return 0 }
@@ -224,17 +224,17 @@ final class Worker: @unchecked Sendable {
     }
 
     /// Publishes a pool's new snapshot on this loop; a pool that a reload has replaced gets none.
-    func publish(_ snapshot: PoolSnapshot, for shared: PoolShared) {
+    func publish(_ snapshot: PoolSnapshot, for shared: SharedPool) {
         self.pool(of: shared)?.publish(snapshot)
     }
 
     /// Dispatches a pool's queued requests if it has capacity.
-    func offerRoom(in shared: PoolShared) {
+    func offerRoom(in shared: SharedPool) {
         self.pool(of: shared)?.offerRoom()
     }
 
     /// Lets another loop offer free slots to its waiting requests.
-    func wakeWaiting(_ shared: PoolShared, loop: Int) {
+    func wakeWaiting(_ shared: SharedPool, loop: Int) {
         let other = self.peers[loop]
         other.eventLoop.execute { other.pool(of: shared)?.serveOrPassOn() }
     }
@@ -298,12 +298,12 @@ final class Worker: @unchecked Sendable {
         if self.spareExchanges.count < BufferPool.spareMax { self.spareExchanges.append(exchange) }
     }
 
-    func add(_ connection: any DownstreamParent) {
+    func add(_ connection: any MultiplexedClientConnection) {
         self.multiplexed[ObjectIdentifier(connection)] = connection
         self.connectionOpened()
     }
 
-    func remove(_ connection: any DownstreamParent) {
+    func remove(_ connection: any MultiplexedClientConnection) {
         self.multiplexed[ObjectIdentifier(connection)] = nil
         self.connectionClosed()
     }

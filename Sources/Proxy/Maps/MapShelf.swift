@@ -29,22 +29,22 @@ final class WatchedMap: WatchedFiles {
 }
 
 /// Builds each configuration's maps and reloads their files when they change.
-final class MapShelf: Sendable {
+final class MapLoader: Sendable {
     private struct State {
         var files: [WatchedMap] = []
-        var present: ValueMaps?
+        var present: CompiledMaps?
     }
 
     private let state = NIOLockedValueBox(State())
 
     /// The maps of the configuration that was read last; nil without any.
-    var present: ValueMaps? { self.state.withLockedValue { $0.present } }
+    var present: CompiledMaps? { self.state.withLockedValue { $0.present } }
 
     /// Builds the maps of a new configuration.
     ///
     /// Blocks on file I/O. Files shared with the previous configuration are read only if they have changed.
     func read(_ configuration: Configuration) throws {
-        defer { CheckedMaps.shared.forget() }
+        defer { ValidatedMapCache.shared.forget() }
         var files = self.state.withLockedValue { $0.files }
         for file in files { _ = file.refresh() }
         let maps = try configuration.maps.compactMap { map in
@@ -58,7 +58,7 @@ final class MapShelf: Sendable {
             }
             return CompiledMap(map, tables: tables)
         }
-        self.state.withLockedValue { $0 = State(files: files, present: ValueMaps(maps)) }
+        self.state.withLockedValue { $0 = State(files: files, present: CompiledMaps(maps)) }
     }
 
     /// Stops watching the files that the active configuration does not use.

@@ -13,7 +13,7 @@ final class MirrorConnection: TimedObject, @unchecked Sendable {
 
     /// Keeps the unowned sender alive while requests are in flight.
     private let pool: LoopPool
-    private unowned(unsafe) let lane: MirrorLane
+    private unowned(unsafe) let lane: MirrorSender
     let backend: LoopBackend
     /// The backend's generation when the connection was made.
     let generation: UInt32
@@ -24,7 +24,7 @@ final class MirrorConnection: TimedObject, @unchecked Sendable {
     /// The underlying transport; nil before connecting and after closing.
     private var connection: Connection?
     /// The current and remaining addresses to try; nil once connected, and for an HTTP/2 stream.
-    private var round: AddressRound?
+    private var round: AddressFailover?
     /// Whether the TLS handshake is still to come.
     private var awaitsHandshake = false
     /// A more precise connect error than the close reports, if any.
@@ -33,13 +33,13 @@ final class MirrorConnection: TimedObject, @unchecked Sendable {
     private var isReused = false
     /// Buffered response bytes.
     private var bytes = ByteBuffer()
-    private var progress = HeadProgress()
+    private var progress = HeadScanProgress()
     /// The response body reader, once the head is parsed.
     private var body: BodyReader?
     private var status: Int?
     private var keepsAlive = false
 
-    init(lane: MirrorLane, request: consuming MirrorRequest) {
+    init(lane: MirrorSender, request: consuming MirrorRequest) {
         self.lane = lane
         self.pool = request.lease.pool
         self.backend = request.lease.backend
@@ -54,7 +54,7 @@ final class MirrorConnection: TimedObject, @unchecked Sendable {
         self.write(now: now)
     }
 
-    func connect(_ round: AddressRound, by tls: SecuredConnection?) {
+    func connect(_ round: AddressFailover, by tls: TLSConnectionState?) {
         let worker = self.pool.worker
         self.round = round
         self.awaitsHandshake = tls != nil
@@ -72,14 +72,14 @@ final class MirrorConnection: TimedObject, @unchecked Sendable {
     }
 
     private func connectFailed(_ error: any Error) {
-        if AnswerReason(connectError: error) == .resourcesExhausted, let request = self.request.take() {
+        if LocalResponseReason(connectError: error) == .resourcesExhausted, let request = self.request.take() {
             // The node's own lack of resources says nothing about the backend.
             self.lane.drop(request)
             return
         }
         self.pool.shared.tls?.handshakeFailed(error, at: self.backend.shared.name, host: self.host)
         self.backend.counts.connectFailures &+= 1
-        self.finish(.failed(.connection(AnswerReason(connectError: error))))
+        self.finish(.failed(.connection(LocalResponseReason(connectError: error))))
     }
 
     /// Removes the request so that another connection can send it.
@@ -113,7 +113,7 @@ final class MirrorConnection: TimedObject, @unchecked Sendable {
     private func readHead() -> Bool {
         let parser = self.pool.worker.parser
         while self.bytes.readableBytes > 0 {
-            let outcome = self.bytes.withUnsafeReadableBytes { raw -> HeadOutcome in
+            let outcome = self.bytes.withUnsafeReadableBytes { raw -> HeadParseResult in
                 guard self.progress.mayBeComplete(raw, limits: Self.headLimits) else { return .incomplete }
                 return parser.parseAnswer(raw, limits: Self.headLimits, requestMethod: self.request?.method ?? .get)
             }
@@ -176,7 +176,7 @@ final class MirrorConnection: TimedObject, @unchecked Sendable {
     }
 }
 
-extension MirrorConnection: ConnectionUser {
+extension MirrorConnection: ConnectionDelegate {
     func connected() {
         self.round = nil
         self.connection?.read()
@@ -253,7 +253,7 @@ extension MirrorConnection: StreamOwner {
     }
 
     func streamFailed(_ error: any Error) {
-        if self.pool.settings.agreesOnProtocol, case StreamFailure.otherProtocol = error {
+        if self.pool.settings.agreesOnProtocol, case HTTP2BackendError.otherProtocol = error {
             if let request = self.takeRequest() { self.lane.connect(request) }
         } else {
             self.connectFailed(error)

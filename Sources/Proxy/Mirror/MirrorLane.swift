@@ -11,7 +11,7 @@ import Routing
 ///
 /// They are balanced, counted and health-tracked like the pool's other requests, but use separate connections and never
 /// block a client. Confined to its event loop.
-final class MirrorLane {
+final class MirrorSender {
     /// The concurrency limit, which allows 12,800 requests per second per event loop at 10 ms each.
     static let inFlightMax = 128
 
@@ -51,7 +51,7 @@ final class MirrorLane {
             return
         }
         let backend = request.lease.backend
-        let round = AddressRound(backend.shared, timeout: self.pool.settings.connectTimeout, now: self.pool.worker.now)
+        let round = AddressFailover(backend.shared, timeout: self.pool.settings.connectTimeout, now: self.pool.worker.now)
         guard let round else {
             self.ended(request, .failed(.connection(.backendUnreachable)))
             return
@@ -61,20 +61,20 @@ final class MirrorLane {
     }
 
     /// Connects to one address of the backend; when that fails, the connection tries the next one.
-    func connect(_ round: AddressRound, _ request: consuming MirrorRequest) {
-        var secured: SecuredConnection?
+    func connect(_ round: AddressFailover, _ request: consuming MirrorRequest) {
+        var secured: TLSConnectionState?
         if let tls = self.pool.shared.tls {
             let host = self.pool.requestedHost(of: request.bytes)
             guard let handler = try? tls.handler(for: request.lease.backend.shared.endpoint, host: host) else {
                 self.ended(request, .failed(.connection(.backendUnreachable)))
                 return
             }
-            secured = SecuredConnection(handler)
+            secured = TLSConnectionState(handler)
         }
         MirrorConnection(lane: self, request: request).connect(round, by: secured)
     }
 
-    private func openStream(_ lane: HTTP2Lane, _ request: consuming MirrorRequest) {
+    private func openStream(_ lane: HTTP2ConnectionPool, _ request: consuming MirrorRequest) {
         let connection = MirrorConnection(lane: self, request: request)
         let isOpening = lane.open(backend: connection.backend, for: connection)
         guard !isOpening, let request = connection.takeRequest() else { return }
@@ -93,7 +93,7 @@ final class MirrorLane {
         case .answered(let status): failure = .status(status)
         case .failed(let reason): failure = reason
         }
-        let mark = RequestMark.make(client: request.client, head: request.bytes)
+        let mark = RequestFingerprint.make(client: request.client, head: request.bytes)
         self.pool.recordFailure(failure, backend: backend, of: mark)
     }
 

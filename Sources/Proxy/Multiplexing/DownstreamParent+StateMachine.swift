@@ -1,7 +1,7 @@
 /// The graceful shutdown of an HTTP/2 or HTTP/3 client connection.
 ///
 /// It uses two GOAWAY frames so that no request in transit is lost (RFC 9113 section 6.8).
-struct DownstreamStateMachine {
+struct GoAwayStateMachine {
     enum State: Equatable {
         /// Accepting requests.
         ///

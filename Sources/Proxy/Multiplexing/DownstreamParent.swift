@@ -1,10 +1,10 @@
 import HTTPWire
 
 /// An HTTP/2 or HTTP/3 client connection.
-protocol DownstreamParent: MultiplexedConnection {
+protocol MultiplexedClientConnection: MultiplexedConnection {
     var peer: StreamPeer { get }
     /// The address that the client connected to; nil for a Unix socket.
-    var localPlace: ProxyHeader.Place? { get }
+    var localPlace: ProxyProtocolHeader.AddressAndPort? { get }
 
     func streamBegan(_ stream: DownstreamStream)
     func streamEnded(_ stream: DownstreamStream)
@@ -24,7 +24,7 @@ final class StreamPeer {
     let version: HTTPVersion
     let listener: LoopListener
     /// Nil for cleartext connections.
-    let tls: (any ClientSecurity)?
+    let tls: (any ClientTLSInfo)?
     /// The listener's trust generation when the connection was made.
     let trustGeneration: UInt32
     let client: RequestClient
@@ -32,12 +32,12 @@ final class StreamPeer {
     /// Set if the connection has a PROXY header or comes from a trusted proxy.
     let origin: ClientOrigin?
     /// The backend connections dedicated to this connection's clients.
-    var announced = AnnouncedClients()
+    var announced = PerClientUpstreams()
 
     init(
         _ version: HTTPVersion,
         listener: LoopListener,
-        tls: (any ClientSecurity)?,
+        tls: (any ClientTLSInfo)?,
         trustGeneration: UInt32,
         client: RequestClient,
         origin: ClientOrigin?

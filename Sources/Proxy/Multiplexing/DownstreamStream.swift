@@ -7,18 +7,18 @@ import Routing
 /// One HTTP/2 or HTTP/3 stream from a client, carrying one request.
 ///
 /// Its ``ClientConnection`` reads and writes HTTP/1.1 messages, so all versions share one request path.
-final class DownstreamStream: FramedConnection {
+final class DownstreamStream: StreamConnectionAdapter {
     /// The event that tells the ``ClientConnection`` that the stream's request is invalid.
-    struct Fault { let reason: AnswerReason }
+    struct MalformedRequest { let reason: LocalResponseReason }
 
-    let connection: any DownstreamParent
+    let connection: any MultiplexedClientConnection
     let peer: StreamPeer
     private var isBegun = false
     /// Whether the client has half-closed the whole connection, and so sends no more window updates.
     private(set) var isConnectionFinished = false
     private var isTunnelBroken = false
 
-    init(_ stream: MessageStream, connection: any DownstreamParent) {
+    init(_ stream: MessageStream, connection: any MultiplexedClientConnection) {
         self.connection = connection
         self.peer = connection.peer
         super.init(stream, of: connection)
@@ -35,7 +35,7 @@ final class DownstreamStream: FramedConnection {
         self.stream.key?.isAnswered(by: parser, in: bytes) ?? true
     }
 
-    override func streamChanged(_ news: StreamNews) {
+    override func streamChanged(_ news: StreamEvents) {
         if !self.isBegun {
             // A stream that is opened and reset within one read needs no response.
             guard !news.contains(.closed) else { return }
@@ -43,7 +43,7 @@ final class DownstreamStream: FramedConnection {
         }
         if news.contains(.fault), let fault = self.stream.fault {
             self.dropText()
-            self.tell { $0.told(Fault(reason: fault.rule.reason)) }
+            self.tell { $0.told(MalformedRequest(reason: fault.rule.reason)) }
         }
         super.streamChanged(news)
     }
@@ -62,7 +62,7 @@ final class DownstreamStream: FramedConnection {
     }
 
     /// Sends gRPC error trailers for a response that has already started.
-    func endCall(_ reason: AnswerReason) {
+    func endCall(_ reason: LocalResponseReason) {
         guard self.isCall else { return }
         self.stream.endCall("grpc-status: \(reason.callStatus)\r\ngrpc-message: \(reason.name)\r\n")
         self.connection.flushLater()
@@ -102,6 +102,6 @@ final class DownstreamStream: FramedConnection {
     override func willEnd() { self.connection.streamEnded(self) }
 }
 
-extension SectionFault {
-    var reason: AnswerReason { self == .connectUnsupported ? .notImplemented : .malformedRequest }
+extension HeaderSectionError {
+    var reason: LocalResponseReason { self == .connectUnsupported ? .notImplemented : .malformedRequest }
 }

@@ -7,7 +7,7 @@ import NIOCore
 ///
 /// It is the base class of ``DownstreamStream`` and ``UpstreamStream``. Received bytes are buffered until they are
 /// read, which opens the flow control window; written bytes wait for the peer's window. Confined to its event loop.
-class FramedConnection: Connection, MessageStreamUser {
+class StreamConnectionAdapter: Connection, MessageStreamDelegate {
     final let stream: MessageStream
     /// Owned by the subclass.
     private final unowned(unsafe) let parent: MultiplexedConnection
@@ -43,14 +43,14 @@ class FramedConnection: Connection, MessageStreamUser {
 
     final func dropText() { self.text = nil }
 
-    func streamChanged(_ news: StreamNews) {
+    func streamChanged(_ news: StreamEvents) {
         if news.contains(.room) { self.roomCame() }
         self.deliver()
         if news.contains(.closed) { self.end() }
     }
 
     /// Calls the delegate, deferring any read that it requests to the next delivery.
-    final func tell(_ body: (any ConnectionUser) -> Void) {
+    final func tell(_ body: (any ConnectionDelegate) -> Void) {
         guard let user = self.user else { return }
         self.isTelling = true
         body(user)

@@ -8,7 +8,7 @@ import NIOCore
 import NIOPosix
 
 /// Sends requests to the OpenID provider on behalf of one OIDC client.
-final class Provider: Sendable {
+final class OIDCProviderClient: Sendable {
     /// How long a discovery result, successful or not, stands for the provider's availability.
     private static let freshness = Duration.seconds(5)
     private static let timeouts = (description: Duration.seconds(3), tokens: Duration.seconds(10))
@@ -17,27 +17,27 @@ final class Provider: Sendable {
 
     private struct State {
         var http: HTTPClient?
-        var look: (time: ContinuousClock.Instant, task: Task<Result<ProviderFacts, SignInFault>, Never>)?
+        var look: (time: ContinuousClock.Instant, task: Task<Result<OIDCProviderMetadata, OIDCError>, Never>)?
         /// The result of the last successful discovery.
-        var facts: ProviderFacts?
-        var keys: (time: ContinuousClock.Instant, set: KeySet)?
+        var facts: OIDCProviderMetadata?
+        var keys: (time: ContinuousClock.Instant, set: JWKSet)?
         var requests = 0
         var trouble: String?
     }
 
-    let client: Route.OpenID.Client
+    let client: Route.OIDC.Client
     private let eventLoop: any EventLoop
     private let logger: Logger
     private let state = NIOLockedValueBox(State())
 
-    init(_ client: Route.OpenID.Client, eventLoop: any EventLoop, logger: Logger) {
+    init(_ client: Route.OIDC.Client, eventLoop: any EventLoop, logger: Logger) {
         (self.client, self.eventLoop, self.logger) = (client, eventLoop, logger)
     }
 
     /// Returns recently fetched metadata, sharing one request between callers.
     ///
     /// Throws if the provider is unavailable.
-    func presentFacts() async throws(SignInFault) -> ProviderFacts {
+    func presentFacts() async throws(OIDCError) -> OIDCProviderMetadata {
         let task = self.state.withLockedValue { state in
             if let look = state.look, .now - look.time < Self.freshness { return look.task }
             let task = Task { await self.describe() }
@@ -48,18 +48,18 @@ final class Provider: Sendable {
     }
 
     /// Returns cached metadata of any age, fetching it if there is none.
-    func facts() async throws(SignInFault) -> ProviderFacts {
+    func facts() async throws(OIDCError) -> OIDCProviderMetadata {
         if let facts = self.state.withLockedValue({ $0.facts }) { return facts }
         return try await self.presentFacts()
     }
 
-    private func describe() async -> Result<ProviderFacts, SignInFault> {
-        do throws(SignInFault) {
+    private func describe() async -> Result<OIDCProviderMetadata, OIDCError> {
+        do throws(OIDCError) {
             let document = try await self.get(
-                ProviderFacts.place(of: self.client.issuer),
+                OIDCProviderMetadata.place(of: self.client.issuer),
                 timeout: Self.timeouts.description
             )
-            let facts = try ProviderFacts(document: document, for: self.client)
+            let facts = try OIDCProviderMetadata(document: document, for: self.client)
             self.state.withLockedValue { ($0.facts, $0.trouble) = (facts, nil) }
             return .success(facts)
         } catch {
@@ -69,7 +69,7 @@ final class Provider: Sendable {
     }
 
     /// Logs that the provider is unavailable, unless the reason is unchanged.
-    private func tell(_ fault: SignInFault) {
+    private func tell(_ fault: OIDCError) {
         guard case .unavailable(let reason) = fault else { return }
         let isNews = self.state.withLockedValue { state in
             defer { state.trouble = reason }
@@ -85,11 +85,11 @@ final class Provider: Sendable {
     // MARK: Tokens
 
     /// Exchanges an authorization code or refresh token for tokens.
-    func tokens(for grant: ProviderFacts.Pairs) async throws(SignInFault) -> IssuedTokens {
+    func tokens(for grant: OIDCProviderMetadata.Pairs) async throws(OIDCError) -> OIDCTokenResponse {
         let facts = try await self.facts()
-        do throws(SignInFault) {
+        do throws(OIDCError) {
             let answer = try await self.post(grant, to: facts.token, by: facts)
-            return try IssuedTokens(status: answer.status, body: answer.body)
+            return try OIDCTokenResponse(status: answer.status, body: answer.body)
         } catch {
             self.tell(error)
             throw error
@@ -97,14 +97,14 @@ final class Provider: Sendable {
     }
 
     /// Returns the claims of the verified ID token, supplemented by the UserInfo endpoint.
-    func claims(in tokens: IssuedTokens, for session: SignInSession) async throws(SignInFault) -> Claims {
+    func claims(in tokens: OIDCTokenResponse, for session: OIDCSession) async throws(OIDCError) -> Claims {
         let (facts, now) = (try await self.facts(), Int(WallClock.seconds))
         let known = self.state.withLockedValue { $0.keys.flatMap { .now - $0.time < .seconds(300) ? $0.set : nil } }
         var claims = known.flatMap { try? tokens.identity(keys: $0, client: self.client, for: session, now: now) }
         if claims == nil {
             // The provider may have new keys.
-            guard let keys = try? KeySet(document: try await self.get(facts.keys)) else {
-                let fault = SignInFault.unavailable("cannot load the provider's JWKS")
+            guard let keys = try? JWKSet(document: try await self.get(facts.keys)) else {
+                let fault = OIDCError.unavailable("cannot load the provider's JWKS")
                 self.tell(fault)
                 throw fault
             }
@@ -134,14 +134,14 @@ final class Provider: Sendable {
 
     // MARK: Requests
 
-    private func get(_ url: String, timeout: Duration = Provider.timeouts.tokens) async throws(SignInFault) -> [UInt8] {
+    private func get(_ url: String, timeout: Duration = OIDCProviderClient.timeouts.tokens) async throws(OIDCError) -> [UInt8] {
         let answer = try await self.send(url, fields: [("Accept", "application/json")], timeout: timeout)
         guard answer.status == 200 else { throw .unavailable("provider returned status \(answer.status)") }
         return answer.body
     }
 
-    private func post(_ pairs: ProviderFacts.Pairs, to url: String, by facts: ProviderFacts) async throws(SignInFault)
-        -> HTTPClient.Answer
+    private func post(_ pairs: OIDCProviderMetadata.Pairs, to url: String, by facts: OIDCProviderMetadata) async throws(OIDCError)
+        -> HTTPClient.Response
     {
         let request = facts.request(pairs)
         let answer = try await self.send(url, method: "POST", fields: request.fields, body: request.body)
@@ -156,17 +156,17 @@ final class Provider: Sendable {
     private func send(
         _ url: String,
         method: String = "GET",
-        fields: ProviderFacts.Pairs,
+        fields: OIDCProviderMetadata.Pairs,
         body: [UInt8] = [],
-        timeout: Duration = Provider.timeouts.tokens
-    ) async throws(SignInFault) -> HTTPClient.Answer {
+        timeout: Duration = OIDCProviderClient.timeouts.tokens
+    ) async throws(OIDCError) -> HTTPClient.Response {
         let count = self.state.withLockedValue { state in
             state.requests += 1
             return state.requests
         }
         defer { self.state.withLockedValue { $0.requests -= 1 } }
         guard count <= Self.requestsMax else { throw .unavailable("too many pending provider requests") }
-        guard let address = WebAddress(url) else { throw .unavailable("invalid provider endpoint URL") }
+        guard let address = HTTPURL(url) else { throw .unavailable("invalid provider endpoint URL") }
         do {
             return try await self.http().send(
                 HTTPClient.Request(method: method, address, fields: fields, body: body, timeout: timeout)

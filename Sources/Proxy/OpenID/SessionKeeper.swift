@@ -9,7 +9,7 @@ import Sharing
 ///
 /// The cookie holds everything that requests need, if it fits. The shared table holds the full session as of its last
 /// refresh, or a tombstone. Only one member refreshes a session, since refresh tokens may be single-use.
-final class SessionKeeper: Sendable {
+final class OIDCSessionManager: Sendable {
     /// The kinds of keys in the table.
     enum Kind: UInt8 {
         /// The sealed session.
@@ -21,8 +21,8 @@ final class SessionKeeper: Sendable {
         /// The login attempt has been used to create its session.
         case begun
 
-        func key(_ id: (high: UInt64, low: UInt64)) -> SharedKey {
-            SharedKey(high: id.high, low: id.low, kind: self.rawValue)
+        func key(_ id: (high: UInt64, low: UInt64)) -> SharedTableKey {
+            SharedTableKey(high: id.high, low: id.low, kind: self.rawValue)
         }
     }
 
@@ -30,33 +30,33 @@ final class SessionKeeper: Sendable {
     /// Milliseconds between refresh attempts while the provider is unavailable.
     private static let pauseTime: UInt64 = 30_000
 
-    let provider: Provider
-    let seal: SignInSeal
+    let provider: OIDCProviderClient
+    let seal: OIDCSealer
     let secrets: [SymmetricKey]
     let table: SharedTable
-    private let all: SignIns
+    private let all: OIDCSessionRegistry
 
-    init(_ provider: Provider, secrets: [SymmetricKey], of all: SignIns) {
+    init(_ provider: OIDCProviderClient, secrets: [SymmetricKey], of all: OIDCSessionRegistry) {
         (self.provider, self.secrets, self.all, self.table) = (provider, secrets, all, all.table)
-        self.seal = SignInSeal(secrets: secrets, client: provider.client)
+        self.seal = OIDCSealer(secrets: secrets, client: provider.client)
     }
 
-    func open(_ text: [UInt8], at host: String) -> SignInSession? {
-        self.seal.open(SignInSession.self, text, context: "session \(host)")
+    func open(_ text: [UInt8], at host: String) -> OIDCSession? {
+        self.seal.open(OIDCSession.self, text, context: "session \(host)")
     }
 
-    private func sealed(_ session: SignInSession, at host: String) -> [UInt8] {
+    private func sealed(_ session: OIDCSession, at host: String) -> [UInt8] {
         var random = SystemRandomNumberGenerator()
         return self.seal.seal(session, context: "session \(host)", using: &random)
     }
 
     /// The value of a session's cookie.
-    func cookie(of session: SignInSession, at host: String) -> [UInt8] {
-        session.forms.map { self.sealed($0, at: host) }.first { $0.count <= SignInSession.cookieSizeMax } ?? []
+    func cookie(of session: OIDCSession, at host: String) -> [UInt8] {
+        session.forms.map { self.sealed($0, at: host) }.first { $0.count <= OIDCSession.cookieSizeMax } ?? []
     }
 
     /// Returns the cluster's copy of a session, unless the cookie's is newer.
-    func whole(_ shown: SignInSession, at host: String) -> SignInSession {
+    func whole(_ shown: OIDCSession, at host: String) -> OIDCSession {
         let kept = self.table[Kind.session.key(shown.id)].flatMap { self.open($0.content, at: host) }
         return kept.flatMap { $0.revision >= shown.revision ? $0 : nil } ?? shown
     }
@@ -64,47 +64,47 @@ final class SessionKeeper: Sendable {
     // MARK: Login and logout
 
     /// Whether any node has already completed this login attempt.
-    func isUsed(_ attempt: SignInAttempt) -> Bool { self.table[Kind.begun.key(attempt.id)] != nil }
+    func isUsed(_ attempt: OIDCLoginAttempt) -> Bool { self.table[Kind.begun.key(attempt.id)] != nil }
 
     /// Redeems an authorization code, and returns the session once all members have it.
-    func begin(_ attempt: SignInAttempt, code: String, callback: String, at host: String) async throws(SignInFault)
-        -> SignInSession
+    func begin(_ attempt: OIDCLoginAttempt, code: String, callback: String, at host: String) async throws(OIDCError)
+        -> OIDCSession
     {
         let tokens = try await self.provider.tokens(for: [
             ("grant_type", "authorization_code"), ("code", code), ("redirect_uri", callback),
             ("code_verifier", attempt.verifier),
         ])
         let now = WallClock.milliseconds
-        var session = SignInSession(attempt, end: now + self.provider.client.lifetime.nanoseconds / 1_000_000)
+        var session = OIDCSession(attempt, end: now + self.provider.client.lifetime.nanoseconds / 1_000_000)
         try session.take(tokens, claims: try await self.provider.claims(in: tokens, for: session), now: now)
-        guard session.claims.count + session.idToken.utf8.count <= SignInSession.sizeMax else {
-            throw .refused("claims and ID token exceed \(SignInSession.sizeMax >> 10) KiB")
+        guard session.claims.count + session.idToken.utf8.count <= OIDCSession.sizeMax else {
+            throw .refused("claims and ID token exceed \(OIDCSession.sizeMax >> 10) KiB")
         }
-        let end = attempt.began + SignInAttempt.lifetime
-        let begun = self.note(.begun, of: session, SharedEntry(time: now, end: end, expiry: end))
+        let end = attempt.began + OIDCLoginAttempt.lifetime
+        let begun = self.note(.begun, of: session, SharedTableEntry(time: now, end: end, expiry: end))
         let records = begun + self.keep(session, at: host)
         await self.all.members?.send(records)
         return session
     }
 
     /// Ends a session on all nodes, invalidating every copy of its cookie.
-    func end(_ session: SignInSession) async {
+    func end(_ session: OIDCSession) async {
         // The huge timestamp keeps a concurrent refresh from replacing the tombstone.
-        var entry = SharedEntry(time: 1 << 62, end: session.end, expiry: session.end)
+        var entry = SharedTableEntry(time: 1 << 62, end: session.end, expiry: session.end)
         (entry.number, entry.isPrecious) = (Self.ended, true)
         let records = self.note(.session, of: session, entry)
         await self.all.members?.send(records)
     }
 
-    private func keep(_ session: SignInSession, at host: String) -> [KeyedEntry] {
-        var entry = SharedEntry(time: UInt64(session.revision), end: session.end, expiry: session.end)
+    private func keep(_ session: OIDCSession, at host: String) -> [SharedTableRecord] {
+        var entry = SharedTableEntry(time: UInt64(session.revision), end: session.end, expiry: session.end)
         (entry.number, entry.content) = (session.revision, self.sealed(session, at: host))
         return self.note(.session, of: session, entry)
     }
 
-    private func note(_ kind: Kind, of session: SignInSession, _ entry: SharedEntry) -> [KeyedEntry] {
+    private func note(_ kind: Kind, of session: OIDCSession, _ entry: SharedTableEntry) -> [SharedTableRecord] {
         let key = kind.key(session.id)
-        return self.table.change(key) { $0?.number == Self.ended ? nil : entry }.map { [KeyedEntry(key, $0)] } ?? []
+        return self.table.change(key) { $0?.number == Self.ended ? nil : entry }.map { [SharedTableRecord(key, $0)] } ?? []
     }
 
     // MARK: Refreshing
@@ -120,7 +120,7 @@ final class SessionKeeper: Sendable {
         let key = Kind.session.key(id)
         guard self.all.busy.withLockedValue({ $0.awaited.insert(key).inserted }) else { return }
         Task {
-            var request = RefreshRequest()
+            var request = OIDCRefreshRequest()
             (request.mark, request.host, request.text) = (self.seal.mark, host, text)
             let known = await self.all.members?.delegate(request, of: key) ?? self.refreshForMember(request)
             self.table.merge(known ?? [], now: WallClock.milliseconds)
@@ -137,7 +137,7 @@ final class SessionKeeper: Sendable {
     /// Starts a local refresh unless one is done or running.
     ///
     /// Returns the session's entries, or nil if it cannot be opened.
-    func refreshForMember(_ request: RefreshRequest) -> [KeyedEntry]? {
+    func refreshForMember(_ request: OIDCRefreshRequest) -> [SharedTableRecord]? {
         guard let session = self.open(request.text, at: request.host) else { return nil }
         let key = Kind.session.key(session.id)
         // Check under the lock: a refresh stores its result before it leaves the in-progress set.
@@ -150,17 +150,17 @@ final class SessionKeeper: Sendable {
                 self.all.busy.withLockedValue { _ = $0.own.remove(key) }
             }
         }
-        return [key, Kind.pause.key(session.id)].compactMap { key in self.table[key].map { KeyedEntry(key, $0) } }
+        return [key, Kind.pause.key(session.id)].compactMap { key in self.table[key].map { SharedTableRecord(key, $0) } }
     }
 
-    private func renew(_ former: SignInSession, at host: String) async {
-        var (session, records) = (former, [KeyedEntry]())
-        do throws(SignInFault) {
+    private func renew(_ former: OIDCSession, at host: String) async {
+        var (session, records) = (former, [SharedTableRecord]())
+        do throws(OIDCError) {
             let tokens = try await self.provider.tokens(for: [
                 ("grant_type", "refresh_token"), ("refresh_token", former.refreshToken),
             ])
             var claims: Claims?
-            do throws(SignInFault) {
+            do throws(OIDCError) {
                 if tokens.id != nil { claims = try await self.provider.claims(in: tokens, for: former) }
             } catch .unavailable {
                 // The old refresh token is spent, so keep the new one with the old claims.
@@ -172,7 +172,7 @@ final class SessionKeeper: Sendable {
         } catch .unavailable {
             let (now, end) = (WallClock.milliseconds, WallClock.milliseconds + Self.pauseTime)
             // The entry outlives the backoff so that no request blocks on the next attempt.
-            records = self.note(.pause, of: former, SharedEntry(time: now, end: end, expiry: end + 10 * Self.pauseTime))
+            records = self.note(.pause, of: former, SharedTableEntry(time: now, end: end, expiry: end + 10 * Self.pauseTime))
         } catch {
             return await self.end(former)
         }

@@ -2,7 +2,7 @@ import HTTPWire
 import Routing
 
 /// A request's OIDC cookies, which are removed from its head before any other processing.
-struct SignInCookies: Sendable {
+struct OIDCCookies: Sendable {
     /// Browsers accept `__Host-` cookies only over TLS, and only for the exact host that sets them.
     private static let prefix: StaticString = "__Host-apus-id-"
     /// Bounds the work for a request; browsers keep up to 180 cookies for a site.
@@ -47,7 +47,7 @@ struct SignInCookies: Sendable {
     /// Returns a `Set-Cookie` header.
     ///
     /// A lifetime of 0 deletes the cookie.
-    static func field(_ name: String, _ value: [UInt8], seconds: UInt64) -> FieldLine {
+    static func field(_ name: String, _ value: [UInt8], seconds: UInt64) -> RawHeader {
         (
             "Set-Cookie",
             "\(self.prefix)\(name)=".utf8 + value + "; Path=/; Max-Age=\(seconds); Secure; HttpOnly; SameSite=Lax".utf8
@@ -66,8 +66,8 @@ struct SignInCookies: Sendable {
     static func takeOut(
         of exchange: Exchange,
         _ raw: UnsafeRawBufferPointer,
-        _ goOn: (UnsafeRawBufferPointer) -> Destination
-    ) -> Destination {
+        _ goOn: (UnsafeRawBufferPointer) -> RequestDestination
+    ) -> RequestDestination {
         let parser = exchange.parser
         var lines: ByteRange?
         for index in 0..<parser.fieldCount where parser.field(index).known == .cookie {
@@ -79,7 +79,7 @@ struct SignInCookies: Sendable {
             }
         }
         guard let lines, !exchange.identity.cookies.list.isEmpty else { return goOn(raw) }
-        let changed = ChangedHead.useWithoutRestoring(
+        let changed = EditedRequestHead.useWithoutRestoring(
             for: exchange,
             raw,
             in: lines,
@@ -93,7 +93,7 @@ struct SignInCookies: Sendable {
         if let changed { return changed }
         // The exchange still has the pool of its previous request.
         exchange.pool = nil
-        return .refusal(Refusal(.malformedRequest))
+        return .refusal(RequestRejection(.malformedRequest))
     }
 
     /// Rewrites the lines with one `Cookie` header that holds the other cookies.

@@ -9,9 +9,9 @@ import Sharing
 import Synchronization
 
 /// Implements `openid` on a route: accepts session cookies and bearer tokens, and redirects browsers to log in.
-final class SignInGate: Sendable {
+final class OIDCAuthenticator: Sendable {
     /// A decrypted session evaluated for this route, cached so that the cookie is decrypted only once.
-    private final class Person: Sendable {
+    private final class CachedSession: Sendable {
         let text: [UInt8]
         let host: String
         let id: (high: UInt64, low: UInt64)
@@ -19,7 +19,7 @@ final class SignInGate: Sendable {
         let end: UInt64
         let refreshTimes: (due: UInt64, late: UInt64)
         /// Nil if the cookie only refers to a session in the shared table.
-        let client: ProvenClient?
+        let client: AuthenticatedClient?
         let isAllowed: Bool
         /// The time until which the cookie is accepted without checking the session table.
         let goodUntil = Atomic<UInt64>(0)
@@ -28,11 +28,11 @@ final class SignInGate: Sendable {
         /// Any later change may be a logout, and voids ``validUntil``.
         let goodAtChanges = Atomic<UInt64>(0)
 
-        init(_ session: SignInSession, text: [UInt8], host: String, rules: Route.OpenID) {
+        init(_ session: OIDCSession, text: [UInt8], host: String, rules: Route.OIDC) {
             (self.text, self.host, self.id, self.revision) = (text, host, session.id, session.revision)
             (self.end, self.refreshTimes) = (session.end, session.refreshTimes)
             let claims = Claims(json: session.claims)
-            self.client = claims.map { ProvenClient($0.fields(for: rules), fallback: $0.name) }
+            self.client = claims.map { AuthenticatedClient($0.fields(for: rules), fallback: $0.name) }
             self.isAllowed = claims?.meet(rules) == true
         }
     }
@@ -41,26 +41,26 @@ final class SignInGate: Sendable {
     private static let knownSizeMax = 16 << 20
     /// How long a request waits for expired tokens to be refreshed before it proceeds anyway.
     private static let refreshPatience = Duration.seconds(3)
-    private static let readers = SignInReaders(.browsers)
+    private static let readers = LoginRedirectPolicy(.browsers)
 
-    let rules: Route.OpenID
-    let steps: SignInSteps
+    let rules: Route.OIDC
+    let steps: OIDCLoginFlow
     /// Nil without `jwt`.
-    let tokens: TokenGate?
-    private let keeper: SessionKeeper
+    let tokens: JWTAuthenticator?
+    private let keeper: OIDCSessionManager
     private let mark: String
-    private let known = NIOLockedValueBox<(people: [UInt64: Person], size: Int)>(([:], 0))
+    private let known = NIOLockedValueBox<(people: [UInt64: CachedSession], size: Int)>(([:], 0))
     private let salt = UInt64.random(in: .min ... .max)
 
-    init(_ rules: Route.OpenID, keeper: SessionKeeper, findings: ProofCache) throws {
-        (self.rules, self.keeper, self.steps) = (rules, keeper, SignInSteps(keeper))
+    init(_ rules: Route.OIDC, keeper: OIDCSessionManager, findings: AuthResultCache) throws {
+        (self.rules, self.keeper, self.steps) = (rules, keeper, OIDCLoginFlow(keeper))
         self.mark = keeper.seal.mark
-        self.tokens = try rules.tokens.map { try TokenGate($0, findings: findings, beside: rules) }
+        self.tokens = try rules.tokens.map { try JWTAuthenticator($0, findings: findings, beside: rules) }
     }
 
     /// Authenticates a request by its session cookie, or returns nil if its bearer token should decide.
-    func look(at request: RequestView, cookies: SignInCookies, hasToken: @autoclosure () -> Bool) -> Authentication
-        .Finding?
+    func look(at request: RequestView, cookies: OIDCCookies, hasToken: @autoclosure () -> Bool) -> Authentication
+        .LookupResult?
     {
         let (now, changes) = (WallClock.milliseconds, self.keeper.table.changes)
         let shown = cookies.withValue(of: self.mark) { self.person($0, at: request.askedHost) }
@@ -72,11 +72,11 @@ final class SignInGate: Sendable {
         guard let shown, let person = self.newest(shown, now: now) else {
             if hasToken() { return nil }
             guard Self.readers.include(request) else { return .known(Self.stranger) }
-            let visit = SignInSteps.Visit(request, cookies: cookies)
+            let visit = OIDCLoginFlow.RequestInfo(request, cookies: cookies)
             return .awaited { await self.steps.begin(visit) }
         }
         if person === shown, shown.isAllowed {
-            let pause = self.keeper.table[SessionKeeper.Kind.pause.key(shown.id)]?.end ?? 0
+            let pause = self.keeper.table[OIDCSessionManager.Kind.pause.key(shown.id)]?.end ?? 0
             shown.goodUntil.store(min(shown.end, max(shown.refreshTimes.due, pause)), ordering: .relaxed)
             shown.goodAtChanges.store(changes, ordering: .releasing)
         }
@@ -85,10 +85,10 @@ final class SignInGate: Sendable {
         }
         self.keeper.refresh(person.text, id: person.id, revision: person.revision, at: person.host)
         let isBrowser = Self.readers.include(request)
-        guard now >= person.refreshTimes.late, self.keeper.table[SessionKeeper.Kind.pause.key(person.id)] == nil else {
+        guard now >= person.refreshTimes.late, self.keeper.table[OIDCSessionManager.Kind.pause.key(person.id)] == nil else {
             return .known(self.verdict(on: person, shown: shown, isBrowser: isBrowser))
         }
-        let visit = SignInSteps.Visit(request, cookies: cookies)
+        let visit = OIDCLoginFlow.RequestInfo(request, cookies: cookies)
         return .awaited {
             await self.keeper.untilSettled(person.id, revision: person.revision, within: Self.refreshPatience)
             if let next = self.newest(shown, now: WallClock.milliseconds) {
@@ -104,7 +104,7 @@ final class SignInGate: Sendable {
     )
 
     /// Applies `allow`, and renews the cookie if the `presented` session is outdated.
-    private func verdict(on person: Person, shown: Person, isBrowser: @autoclosure () -> Bool) -> Authentication.Verdict
+    private func verdict(on person: CachedSession, shown: CachedSession, isBrowser: @autoclosure () -> Bool) -> Authentication.Verdict
     {
         guard person.isAllowed, let client = person.client else {
             let answer = isBrowser() ? self.steps.forbidden(person.client?.user ?? "") : .error(403)
@@ -118,19 +118,19 @@ final class SignInGate: Sendable {
     }
 
     /// Returns the latest revision of a session, or nil if it has ended or is no longer stored.
-    private func newest(_ shown: Person, now: UInt64) -> Person? {
+    private func newest(_ shown: CachedSession, now: UInt64) -> CachedSession? {
         guard now < shown.end else { return nil }
-        guard let entry = self.keeper.table[SessionKeeper.Kind.session.key(shown.id)],
+        guard let entry = self.keeper.table[OIDCSessionManager.Kind.session.key(shown.id)],
             entry.number > shown.revision || shown.client == nil
         else { return shown.client == nil ? nil : shown }
-        guard entry.number != SessionKeeper.ended else { return nil }
+        guard entry.number != OIDCSessionManager.ended else { return nil }
         var host = shown.host
         return host.withUTF8 { host in
             entry.content.withUnsafeBytes { self.person($0, at: UnsafeRawBufferPointer(host)) }
         }
     }
 
-    private func person(_ shown: UnsafeRawBufferPointer, at askedHost: UnsafeRawBufferPointer) -> Person? {
+    private func person(_ shown: UnsafeRawBufferPointer, at askedHost: UnsafeRawBufferPointer) -> CachedSession? {
         // A sealed value starts with random bytes. Only a client that knows them reaches the comparison, so its timing
         // leaks nothing.
         let hash = XXH64.hash(UnsafeRawBufferPointer(rebasing: shown.prefix(32)), seed: self.salt)
@@ -138,9 +138,9 @@ final class SignInGate: Sendable {
             var host = known.host
             if host.withUTF8({ ASCII.equals(askedHost, lowercase: UnsafeRawBufferPointer($0)) }) { return known }
         }
-        let (text, host) = (Array(shown), SignInSteps.host(askedHost))
+        let (text, host) = (Array(shown), OIDCLoginFlow.host(askedHost))
         guard let session = self.keeper.open(text, at: host) else { return nil }
-        let person = Person(session, text: text, host: host, rules: self.rules)
+        let person = CachedSession(session, text: text, host: host, rules: self.rules)
         self.known.withLockedValue { known in
             if known.size > Self.knownSizeMax { known = ([:], 0) }
             known.people[hash] = person

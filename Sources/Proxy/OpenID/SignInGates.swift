@@ -5,17 +5,17 @@ import Routing
 /// A listener's OIDC authenticators.
 ///
 /// Routes with the same rules share one.
-struct SignInGates: Sendable {
+struct OIDCAuthenticatorSet: Sendable {
     /// An OIDC client and the hosts on which its callback and logout paths are served.
     struct Site {
-        fileprivate let steps: SignInSteps
+        fileprivate let steps: OIDCLoginFlow
         /// A set for each group of routes; nil for all hosts.
         fileprivate var hosts: [Set<Route.Host>]?
 
         /// Returns one site per OIDC client in a route group.
         ///
         /// `access` holds each route's policy.
-        static func all(of routes: [Route], _ access: [RouteAccess?]) -> [Self] {
+        static func all(of routes: [Route], _ access: [RouteAccessPolicy?]) -> [Self] {
             var sites: [Self] = []
             for (route, rules) in zip(routes, access) {
                 guard case .signIn(let gate)? = rules?.gate else { continue }
@@ -28,20 +28,20 @@ struct SignInGates: Sendable {
         }
     }
 
-    private let all: SignIns
-    private var gates: [SignInGate] = []
+    private let all: OIDCSessionRegistry
+    private var gates: [OIDCAuthenticator] = []
     /// One site per OIDC client.
     private var sites: [Site] = []
 
     /// Nil where no listener has `openid`.
-    init?(_ all: SignIns?) {
+    init?(_ all: OIDCSessionRegistry?) {
         guard let all, all.isUsed else { return nil }
         self.all = all
     }
 
-    mutating func gate(_ rules: Route.OpenID, findings: ProofCache) throws -> SignInGate {
+    mutating func gate(_ rules: Route.OIDC, findings: AuthResultCache) throws -> OIDCAuthenticator {
         if let known = self.gates.first(where: { $0.rules == rules }) { return known }
-        let gate = try SignInGate(rules, keeper: self.all.keeper(of: rules.client), findings: findings)
+        let gate = try OIDCAuthenticator(rules, keeper: self.all.keeper(of: rules.client), findings: findings)
         self.gates.append(gate)
         return gate
     }
@@ -61,8 +61,8 @@ struct SignInGates: Sendable {
     /// Returns the flows whose `callback` or `sign_out` path and host match a request.
     ///
     /// Other hosts may use those paths freely.
-    func steps(askedBy request: RequestView) -> [SignInSteps] {
-        var found: [SignInSteps] = []
+    func steps(askedBy request: RequestView) -> [OIDCLoginFlow] {
+        var found: [OIDCLoginFlow] = []
         for site in self.sites where site.steps.step(at: request.path) != nil {
             let host = request.normalizedHost
             // No wildcard is longer than a domain name (RFC 1035 section 2.3.4).

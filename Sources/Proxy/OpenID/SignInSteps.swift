@@ -8,12 +8,12 @@ import Routing
 import Sharing
 
 /// The browser side of the OIDC authorization code flow: login redirect, callback and logout.
-final class SignInSteps: Sendable {
-    enum Step { case callback, signOut }
+final class OIDCLoginFlow: Sendable {
+    enum FlowEndpoint { case callback, signOut }
 
     /// A copy of the request data that the flow needs, since the head is released before the provider responds.
-    struct Visit: Sendable {
-        private static let fields = (referer: RequestField("referer"), site: RequestField("sec-fetch-site"))
+    struct RequestInfo: Sendable {
+        private static let fields = (referer: RequestHeaderLookup("referer"), site: RequestHeaderLookup("sec-fetch-site"))
 
         let host: String
         /// Scheme and host.
@@ -21,13 +21,13 @@ final class SignInSteps: Sendable {
         /// The path and query to return to after login.
         let target: String
         let isOfOtherSite: Bool
-        let cookies: SignInCookies
+        let cookies: OIDCCookies
         let query: [String: String]
 
-        init(_ request: RequestView, cookies: SignInCookies) {
+        init(_ request: RequestView, cookies: OIDCCookies) {
             func text(_ bytes: UnsafeRawBufferPointer?) -> String? { bytes.map { String(decoding: $0, as: UTF8.self) } }
             let head = request.parser.request
-            self.host = SignInSteps.host(request.askedHost)
+            self.host = OIDCLoginFlow.host(request.askedHost)
             let origin = "\(request.client.scheme)://\(self.host)"
             var target =
                 Array(request.path) + (head.hasQuery ? [UInt8(ascii: "?")] + head.query.slice(of: request.bytes) : [])
@@ -36,7 +36,7 @@ final class SignInSteps: Sendable {
             if head.method != .get, let referer, referer.hasPrefix(origin + "/") {
                 target = Array(referer.utf8.dropFirst(origin.utf8.count))
             }
-            let written = target.map { $0 > 0x20 && $0 < 0x7F ? String(Unicode.Scalar($0)) : PercentText.escaped([$0]) }
+            let written = target.map { $0 > 0x20 && $0 < 0x7F ? String(Unicode.Scalar($0)) : PercentEncoding.escaped([$0]) }
                 .joined()
             (self.origin, self.target, self.cookies) = (
                 origin, written.hasPrefix("/") ? written : "/", cookies
@@ -54,10 +54,10 @@ final class SignInSteps: Sendable {
     /// Longer ones go in a cookie, since providers limit URL length.
     private static let targetSizeMax = 600
 
-    let keeper: SessionKeeper
+    let keeper: OIDCSessionManager
     private let paths: (callback: [UInt8], signOut: [UInt8])
 
-    init(_ keeper: SessionKeeper) {
+    init(_ keeper: OIDCSessionManager) {
         self.keeper = keeper
         self.paths = (
             Array("\(keeper.provider.client.path)/callback".utf8), Array("\(keeper.provider.client.path)/sign_out".utf8)
@@ -69,13 +69,13 @@ final class SignInSteps: Sendable {
         String(decoding: asked, as: UTF8.self).lowercased()
     }
 
-    func step(at path: UnsafeRawBufferPointer) -> Step? {
+    func step(at path: UnsafeRawBufferPointer) -> FlowEndpoint? {
         if path.count == self.paths.callback.count, path.elementsEqual(self.paths.callback) { return .callback }
         return path.count == self.paths.signOut.count && path.elementsEqual(self.paths.signOut) ? .signOut : nil
     }
 
     /// Handles a callback or logout request for whichever client it belongs to.
-    static func answer(_ step: Step, _ visit: Visit, by clients: [SignInSteps]) async -> Authentication.Verdict {
+    static func answer(_ step: FlowEndpoint, _ visit: RequestInfo, by clients: [OIDCLoginFlow]) async -> Authentication.Verdict {
         for steps in clients {
             if step == .callback, let attempt = steps.attempt(of: visit) { return await steps.complete(attempt, visit) }
             if step == .signOut, visit.cookies[steps.keeper.seal.mark] != nil { return await steps.signOut(visit) }
@@ -96,9 +96,9 @@ final class SignInSteps: Sendable {
     /// Redirects a browser to the provider's authorization endpoint.
     ///
     /// `state` is bound to a random cookie of that browser. Tabs share the cookie unless they start at the same moment.
-    func begin(_ visit: Visit) async -> Authentication.Verdict {
-        let facts: ProviderFacts
-        do throws(SignInFault) { facts = try await self.keeper.provider.presentFacts() } catch {
+    func begin(_ visit: RequestInfo) async -> Authentication.Verdict {
+        let facts: OIDCProviderMetadata
+        do throws(OIDCError) { facts = try await self.keeper.provider.presentFacts() } catch {
             return Self.failure(error, again: visit.target)
         }
         var random = SystemRandomNumberGenerator()
@@ -106,13 +106,13 @@ final class SignInSteps: Sendable {
             $0.utf8.count == 22 && $0.utf8.allSatisfy(Base64.isURLDigit)
         }
         let browser = known ?? Base64.text(of: random.bytes(16), as: .url)
-        let seconds = SignInAttempt.lifetime / 1_000
-        var cookies = [SignInCookies.field("tab-\(browser)", Array("1".utf8), seconds: seconds)]
-        var attempt = SignInAttempt(target: visit.target, now: WallClock.milliseconds, using: &random)
+        let seconds = OIDCLoginAttempt.lifetime / 1_000
+        var cookies = [OIDCCookies.field("tab-\(browser)", Array("1".utf8), seconds: seconds)]
+        var attempt = OIDCLoginAttempt(target: visit.target, now: WallClock.milliseconds, using: &random)
         if visit.target.utf8.count > Self.targetSizeMax {
             let page = Base64.encode(Array(visit.target.utf8), as: .url)
-            if page.count <= SignInSession.cookieSizeMax {
-                cookies.append(SignInCookies.field("page", page, seconds: seconds))
+            if page.count <= OIDCSession.cookieSizeMax {
+                cookies.append(OIDCCookies.field("page", page, seconds: seconds))
             }
             let path = visit.target.prefix { $0 != "?" }
             attempt.target = "\(path.utf8.count > Self.targetSizeMax ? "/" : path) \(Self.mark(of: page))"
@@ -130,40 +130,40 @@ final class SignInSteps: Sendable {
         Base64.text(of: Array(SHA256.hash(page).prefix(18)), as: .url)
     }
 
-    private func callback(for visit: Visit) -> String {
+    private func callback(for visit: RequestInfo) -> String {
         visit.origin + String(decoding: self.paths.callback, as: UTF8.self)
     }
 
     // MARK: Callback
 
-    private func attempt(of visit: Visit) -> SignInAttempt? {
+    private func attempt(of visit: RequestInfo) -> OIDCLoginAttempt? {
         guard let state = visit.query["state"].map({ Array($0.utf8) }) else { return nil }
         return visit.cookies.names(after: "tab-").lazy.compactMap {
-            self.keeper.seal.open(SignInAttempt.self, state, context: "state \(visit.host) \($0)")
+            self.keeper.seal.open(OIDCLoginAttempt.self, state, context: "state \(visit.host) \($0)")
         }.first
     }
 
-    private func complete(_ attempt: SignInAttempt, _ visit: Visit) async -> Authentication.Verdict {
+    private func complete(_ attempt: OIDCLoginAttempt, _ visit: RequestInfo) async -> Authentication.Verdict {
         let parts = attempt.target.split(separator: " ")
-        var (target, cookies) = (String(parts.first ?? "/"), [FieldLine]())
+        var (target, cookies) = (String(parts.first ?? "/"), [RawHeader]())
         if parts.count == 2, let page = visit.cookies["page"], Self.mark(of: page) == parts[1],
             let bytes = Base64.decode(page, as: .url)
         {
-            (target, cookies) = (String(decoding: bytes, as: UTF8.self), [SignInCookies.field("page", [], seconds: 0)])
+            (target, cookies) = (String(decoding: bytes, as: UTF8.self), [OIDCCookies.field("page", [], seconds: 0)])
         }
         // Ignore the code and redirect: a logged-in user gets the page, and anyone else starts a new login.
-        guard WallClock.milliseconds < attempt.began + SignInAttempt.lifetime, !self.keeper.isUsed(attempt) else {
+        guard WallClock.milliseconds < attempt.began + OIDCLoginAttempt.lifetime, !self.keeper.isUsed(attempt) else {
             return .answered(
                 Self.redirect(to: visit.origin + target, cookies: cookies),
                 cause: "state expired or already used"
             )
         }
-        do throws(SignInFault) {
+        do throws(OIDCError) {
             guard try await self.keeper.provider.facts().isSender(visit.query["iss"]) else {
                 throw .refused("issuer mismatch in callback")
             }
             guard visit.query["error"] == nil, let code = visit.query["code"] else {
-                let code = SignInFault.code(visit.query["error"] ?? "no_code")
+                let code = OIDCError.code(visit.query["error"] ?? "no_code")
                 let isAway = code == "server_error" || code == "temporarily_unavailable"
                 throw isAway ? .unavailable("provider returned \(code)") : .refused("provider returned \(code)")
             }
@@ -183,8 +183,8 @@ final class SignInSteps: Sendable {
     }
 
     /// Returns the `Set-Cookie` header for a session.
-    func field(for session: SignInSession, at host: String) -> FieldLine {
-        SignInCookies.field(
+    func field(for session: OIDCSession, at host: String) -> RawHeader {
+        OIDCCookies.field(
             self.keeper.seal.mark,
             self.keeper.cookie(of: session, at: host),
             seconds: (session.end - min(session.end, WallClock.milliseconds)) / 1_000 + 1
@@ -193,7 +193,7 @@ final class SignInSteps: Sendable {
 
     // MARK: Logout
 
-    private func signOut(_ visit: Visit) async -> Authentication.Verdict {
+    private func signOut(_ visit: RequestInfo) async -> Authentication.Verdict {
         guard !visit.isOfOtherSite else {
             let page = Self.page(
                 200,
@@ -203,7 +203,7 @@ final class SignInSteps: Sendable {
             )
             return .answered(page, cause: "cross-site logout needs confirmation")
         }
-        let cookies = [SignInCookies.field(self.keeper.seal.mark, [], seconds: 0)]
+        let cookies = [OIDCCookies.field(self.keeper.seal.mark, [], seconds: 0)]
         guard let shown = visit.cookies[self.keeper.seal.mark].flatMap({ self.keeper.open($0, at: visit.host) }) else {
             return .answered(Self.signedOut(cookies: cookies), cause: "no active session")
         }
@@ -221,17 +221,17 @@ final class SignInSteps: Sendable {
 
     // MARK: Responses
 
-    func forbidden(_ user: String) -> RouteAnswer {
+    func forbidden(_ user: String) -> RouteResponse {
         let advice = "You are signed in as \(user). If you need access, contact the site administrator."
         return Self.page(403, "You may not see this page", advice, link: ("Sign out", self.signOutPath))
     }
 
-    private static func signedOut(cookies: [FieldLine]) -> RouteAnswer {
+    private static func signedOut(cookies: [RawHeader]) -> RouteResponse {
         let advice = "You may still be signed in to your identity provider."
         return self.page(200, "You are signed out of this site", advice, link: ("Sign in again", "/"), cookies: cookies)
     }
 
-    private static func failure(_ fault: SignInFault, again target: String) -> Authentication.Verdict {
+    private static func failure(_ fault: OIDCError, again target: String) -> Authentication.Verdict {
         guard case .unavailable = fault else {
             return self.failure(
                 403,
@@ -257,34 +257,34 @@ final class SignInSteps: Sendable {
         _ title: String,
         _ advice: String,
         link: (text: String, target: String),
-        cookies: [FieldLine] = []
-    ) -> RouteAnswer {
-        let facts = ErrorFacts(
+        cookies: [RawHeader] = []
+    ) -> RouteResponse {
+        let facts = ErrorResponseInfo(
             status: status,
-            phrase: "\(StatusPhrase.of(status))",
+            phrase: "\(ReasonPhrase.of(status))",
             reason: "",
             time: WallClock.now.timestamp + "Z",
             requestID: ""
         )
-        let type: FieldLine = ("Content-Type", Array("text/html; charset=utf-8".utf8))
+        let type: RawHeader = ("Content-Type", Array("text/html; charset=utf-8".utf8))
         return self.answer(
             status,
             cookies + [type],
-            body: UsualPage.page(facts, title: title, advice: advice, link: link)
+            body: DefaultErrorPage.page(facts, title: title, advice: advice, link: link)
         )
     }
 
     /// Redirects with 303, so that browsers do not resubmit a form (RFC 9700 section 4.12).
-    private static func redirect(to url: String, cookies: [FieldLine]) -> RouteAnswer {
+    private static func redirect(to url: String, cookies: [RawHeader]) -> RouteResponse {
         self.answer(303, cookies + [("Location", Array(url.utf8))], body: "")
     }
 
-    private static func answer(_ status: Int, _ fields: [FieldLine], body: String) -> RouteAnswer {
-        var head = ByteBuffer(string: "HTTP/1.1 \(status) \(StatusPhrase.of(status))\r\n")
+    private static func answer(_ status: Int, _ fields: [RawHeader], body: String) -> RouteResponse {
+        var head = ByteBuffer(string: "HTTP/1.1 \(status) \(ReasonPhrase.of(status))\r\n")
         for field in fields { head.write(field) }
         head.writeString(
             "Cache-Control: no-store\r\nReferrer-Policy: no-referrer\r\nContent-Length: \(body.utf8.count)\r\n"
         )
-        return RouteAnswer(status: status, head: head, body: ByteBuffer(string: body))
+        return RouteResponse(status: status, head: head, body: ByteBuffer(string: body))
     }
 }

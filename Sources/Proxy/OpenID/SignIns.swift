@@ -9,7 +9,7 @@ package import Sharing
 package import Statistics
 
 /// Asks the responsible cluster member to refresh an OIDC session.
-package struct RefreshRequest: Packable, Sendable {
+package struct OIDCRefreshRequest: Packable, Sendable {
     /// Identifies the OIDC client, as derived by its ``SignInSeal``.
     var mark = ""
     var host = ""
@@ -25,23 +25,23 @@ package struct RefreshRequest: Packable, Sendable {
 }
 
 /// The cluster operations that OIDC sessions need.
-package protocol SessionMembers: Sendable {
+package protocol OIDCSessionPeers: Sendable {
     /// Delegates a refresh and returns that member's entries for the session, or nil if this node is responsible.
-    func delegate(_ request: RefreshRequest, of session: SharedKey) async -> [KeyedEntry]?
+    func delegate(_ request: OIDCRefreshRequest, of session: SharedTableKey) async -> [SharedTableRecord]?
     /// Replicates entries, and returns once the members have them.
-    func send(_ records: [KeyedEntry]) async
+    func send(_ records: [SharedTableRecord]) async
 }
 
 /// A node's OIDC state, which survives reloads.
-package final class SignIns: Sendable {
+package final class OIDCSessionRegistry: Sendable {
     private struct State {
         var secrets: [SymmetricKey] = []
-        var members: (any SessionMembers)?
-        var keepers: [WeakKeeper] = []
+        var members: (any OIDCSessionPeers)?
+        var keepers: [WeakManager] = []
     }
 
-    private struct WeakKeeper {
-        weak var keeper: SessionKeeper?
+    private struct WeakManager {
+        weak var keeper: OIDCSessionManager?
     }
 
     /// The replicated session table; see ``SessionKeeper``.
@@ -49,22 +49,22 @@ package final class SignIns: Sendable {
     /// The sessions that this node is refreshing or waiting for.
     ///
     /// A session may have two managers during a reload.
-    let busy = NIOLockedValueBox<(own: Set<SharedKey>, awaited: Set<SharedKey>)>(([], []))
-    private let keySource: QUICShared.KeySource?
+    let busy = NIOLockedValueBox<(own: Set<SharedTableKey>, awaited: Set<SharedTableKey>)>(([], []))
+    private let keySource: QUICSharedState.KeySource?
     private let eventLoop: any EventLoop
     private let logger: Logger
     private let state = NIOLockedValueBox(State())
 
-    init(keys: QUICShared.KeySource?, eventLoop: any EventLoop, logger: Logger) {
+    init(keys: QUICSharedState.KeySource?, eventLoop: any EventLoop, logger: Logger) {
         (self.keySource, self.eventLoop, self.logger) = (keys, eventLoop, logger)
     }
 
     /// Sets the cluster peers.
     ///
     /// Nil releases them.
-    package func use(_ members: (any SessionMembers)?) { self.state.withLockedValue { $0.members = members } }
+    package func use(_ members: (any OIDCSessionPeers)?) { self.state.withLockedValue { $0.members = members } }
 
-    var members: (any SessionMembers)? { self.state.withLockedValue { $0.members } }
+    var members: (any OIDCSessionPeers)? { self.state.withLockedValue { $0.members } }
 
     /// Reads the cookie keys for the configuration about to be compiled.
     ///
@@ -79,20 +79,20 @@ package final class SignIns: Sendable {
     var isUsed: Bool { self.state.withLockedValue { !$0.secrets.isEmpty } }
 
     /// Returns the manager shared by all routes of an OIDC client, until the keys change.
-    func keeper(of client: Route.OpenID.Client) -> SessionKeeper {
+    func keeper(of client: Route.OIDC.Client) -> OIDCSessionManager {
         self.state.withLockedValue { state in
             state.keepers.removeAll { $0.keeper == nil }
             let known = state.keepers.compactMap(\.keeper).filter { $0.provider.client == client }
             if let same = known.first(where: { $0.secrets == state.secrets }) { return same }
-            let provider = known.first?.provider ?? Provider(client, eventLoop: self.eventLoop, logger: self.logger)
-            let keeper = SessionKeeper(provider, secrets: state.secrets, of: self)
-            state.keepers.append(WeakKeeper(keeper: keeper))
+            let provider = known.first?.provider ?? OIDCProviderClient(client, eventLoop: self.eventLoop, logger: self.logger)
+            let keeper = OIDCSessionManager(provider, secrets: state.secrets, of: self)
+            state.keepers.append(WeakManager(keeper: keeper))
             return keeper
         }
     }
 
     /// Starts a refresh for another member and returns the session's entries, or nil if it cannot be opened.
-    package func answer(_ request: RefreshRequest) -> [KeyedEntry]? {
+    package func answer(_ request: OIDCRefreshRequest) -> [SharedTableRecord]? {
         let keepers = self.state.withLockedValue { $0.keepers.compactMap(\.keeper) }
         return keepers.last { $0.seal.mark == request.mark }?.refreshForMember(request)
     }

@@ -22,7 +22,7 @@ struct TriedBackends {
     @discardableResult
     mutating func insert(_ backend: LoopBackend) -> Bool {
         if self.contains(backend) { return true }
-        guard self.backends.count < Tried.capacity else { return false }
+        guard self.backends.count < TriedIndices.capacity else { return false }
         self.backends.append(backend)
         return true
     }
@@ -30,8 +30,8 @@ struct TriedBackends {
     func contains(_ backend: LoopBackend) -> Bool { self.backends.contains { $0 === backend } }
 
     /// The current indices of the tried backends that are still in the pool.
-    var indices: Tried {
-        var tried = Tried()
+    var indices: TriedIndices {
+        var tried = TriedIndices()
         for backend in self.backends { if let index = backend.index { tried.insert(index) } }
         return tried
     }

@@ -15,7 +15,7 @@ class Connector {
     /// - Returns: The connection, which has no delegate yet.
     func connect(
         to address: SocketAddress,
-        by tls: SecuredConnection?,
+        by tls: TLSConnectionState?,
         after header: ByteBuffer? = nil,
         for worker: Worker
     ) -> Connection {

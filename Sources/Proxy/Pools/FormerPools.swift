@@ -2,7 +2,7 @@ import ApusConfiguration
 import Backends
 
 /// The previous state of the pools that a reload may change or remove.
-struct FormerPools: Sendable {
+struct PreviousPools: Sendable {
     /// The indices of the new pools that may have changed.
     ///
     /// All others stay as they are.

@@ -4,7 +4,7 @@ import Health
 import NIOConcurrencyHelpers
 
 /// A reload that changes only a pool's backend list.
-struct ListChange: Sendable {
+struct BackendListChange: Sendable {
     let supervisor: PoolSupervisor
     let backends: [Pool.Backend]
     /// The old list plus the new backends at weight 0, so that they are health-checked before they get traffic.

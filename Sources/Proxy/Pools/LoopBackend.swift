@@ -8,7 +8,7 @@ import Statistics
 /// The object is stable while the backend stays in the pool, so hold it rather than its index, which changes. Confined
 /// to its event loop.
 final class LoopBackend: @unchecked Sendable {
-    let shared: BackendShared
+    let shared: SharedBackend
     /// The index in the pool's current list, or nil once the backend is removed.
     fileprivate(set) var index: Int?
     /// Idle keep-alive connections in LIFO order, so that a few stay warm and the rest time out.
@@ -41,7 +41,7 @@ final class LoopBackend: @unchecked Sendable {
     fileprivate var counter: BackendCounter
 
     /// Creates a backend with no connections, continuing from `counter`.
-    init(_ shared: BackendShared, index: Int, counter: BackendCounter = BackendCounter()) {
+    init(_ shared: SharedBackend, index: Int, counter: BackendCounter = BackendCounter()) {
         self.shared = shared
         self.index = index
         self.counter = counter
@@ -102,7 +102,7 @@ struct LoopBackends {
     private let former: BackendCounter
 
     /// Creates the list, carrying over counters from before a reload.
-    init(_ roster: PoolRoster, previous: LoopBackends? = nil) {
+    init(_ roster: PoolBackendList, previous: LoopBackends? = nil) {
         let former = previous?.former ?? BackendCounter()
         self.former = former
         self.number = roster.number
@@ -119,7 +119,7 @@ struct LoopBackends {
     /// Switches to a new backend list.
     ///
     /// - Returns: The removed backends.
-    mutating func apply(_ roster: PoolRoster) -> [LoopBackend] {
+    mutating func apply(_ roster: PoolBackendList) -> [LoopBackend] {
         let before = self.present
         // A roster knows the indices in its immediate predecessor, which is usually the current list.
         let isNext = roster.number == self.number + 1

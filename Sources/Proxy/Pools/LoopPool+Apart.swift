@@ -11,9 +11,9 @@ extension LoopPool {
     /// A connection pinned to the client is preferred over an unpinned one.
     func leaseOwn(for exchange: Exchange) -> UpstreamHandler? {
         guard let backend = exchange.backend else { return nil }
-        let route = self.settings.sendProxy == nil ? nil : Announcements.route(of: exchange, at: self)
+        let route = self.settings.sendProxy == nil ? nil : UpstreamProxyProtocol.route(of: exchange, at: self)
         let host = self.requestedHost(of: exchange.requestHead)
-        func take(_ login: ClientLogin?) -> UpstreamHandler? {
+        func take(_ login: PinnedConnections?) -> UpstreamHandler? {
             self.takeIdle(backend: backend) {
                 $0.login === login && $0.isOpen && $0.announcement?.route == route && $0.host == host
             }
@@ -26,7 +26,7 @@ extension LoopPool {
     /// Returns the SNI name for a request, or nil if the pool uses the backend's name.
     func requestedHost(of head: ByteBuffer?) -> String? {
         guard self.settings.asksForHosts else { return nil }
-        return head?.withUnsafeReadableBytes { RequestedName.inHead($0) }
+        return head?.withUnsafeReadableBytes { BackendSNI.inHead($0) }
     }
 
     /// Closes the least recently used idle connection if the pool is full, since it may suit only another client or
@@ -39,7 +39,7 @@ extension LoopPool {
     }
 
     /// Closes the idle connections whose PROXY header names a client that has disconnected.
-    func dropAnnounced(route: ProxyHeader.AddressPair?) {
+    func dropAnnounced(route: ProxyProtocolHeader.AddressPair?) {
         for backend in self.backends {
             while let upstream = self.takeIdle(backend: backend, where: { $0.announcement?.route == route }) {
                 upstream.close()

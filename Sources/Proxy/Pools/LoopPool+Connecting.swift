@@ -12,7 +12,7 @@ extension LoopPool {
         if let lane = self.lane(to: backend, for: exchange) {
             return self.openStream(lane, backend: backend, for: exchange)
         }
-        let round = AddressRound(backend.shared, timeout: self.settings.connectTimeout, now: self.worker.now)
+        let round = AddressFailover(backend.shared, timeout: self.settings.connectTimeout, now: self.worker.now)
         guard let round, self.connect(round, backend: backend, for: exchange) else { return false }
         backend.counts.connects &+= 1
         return true
@@ -21,24 +21,24 @@ extension LoopPool {
     /// Connects to one backend address.
     ///
     /// Returns false if TLS setup fails.
-    private func connect(_ round: AddressRound, backend: LoopBackend, for exchange: Exchange) -> Bool {
-        var tls: SecuredConnection?
+    private func connect(_ round: AddressFailover, backend: LoopBackend, for exchange: Exchange) -> Bool {
+        var tls: TLSConnectionState?
         let host = self.requestedHost(of: exchange.requestHead)
         if let pool = self.shared.tls {
             let (endpoint, isTunnel) = (backend.shared.endpoint, Tunnel.isAskedFor(by: exchange))
             guard let handler = try? pool.handler(for: endpoint, host: host, isText: isTunnel) else { return false }
-            tls = SecuredConnection(handler)
+            tls = TLSConnectionState(handler)
         }
         let upstream = UpstreamHandler(pool: self, backend: backend, tls: tls, host: host)
         upstream.exchange = exchange
         exchange.upstream = upstream
-        if let version = self.settings.sendProxy { Announcements.announce(upstream, version, for: exchange) }
+        if let version = self.settings.sendProxy { UpstreamProxyProtocol.announce(upstream, version, for: exchange) }
         upstream.connect(round, now: self.worker.now)
         return true
     }
 
     /// Tries the backend's next address, if any, after a connect error.
-    func connectFailed(_ upstream: UpstreamHandler, _ round: AddressRound, _ error: any Error) {
+    func connectFailed(_ upstream: UpstreamHandler, _ round: AddressFailover, _ error: any Error) {
         // The exchange is notified only when the last address fails.
         switch round.failed(error, now: self.worker.now) {
         case .next(let rest):

@@ -44,7 +44,7 @@ extension LoopPool {
     }
 
     /// Records a connect error or a broken connection.
-    func recordFailure(_ reason: AnswerReason, backend: LoopBackend) {
+    func recordFailure(_ reason: LocalResponseReason, backend: LoopBackend) {
         self.recordFailure(.connection(reason), backend: backend, of: 0)
     }
 }

@@ -11,28 +11,28 @@ import NIOPosix
 final class LoopPool: @unchecked Sendable {
     /// The event loop that owns this pool.
     let worker: Worker
-    let shared: PoolShared
+    let shared: SharedPool
     let settings: PoolSettings
     /// The newest snapshot; replaced whole by ``publish(_:)``.
     private var snapshot: PoolSnapshot
     /// Read-only access to the snapshot for other types.
     var present: PoolSnapshot { self.snapshot }
     /// The snapshot's backend list.
-    var roster: PoolRoster { self.snapshot.roster }
+    var roster: PoolBackendList { self.snapshot.roster }
     /// This loop's backend objects, created on first use because thousands of pools may never get traffic here.
     private var list: LoopBackends?
     /// Whether the last snapshot had every backend in service and nothing to move off them.
     private var isCalm = false
     var metrics: PoolMetrics
     var retryBudget: RetryBudget
-    private let waiters = WaitingList()
+    private let waiters = PoolWaitQueue()
     private var isServing = false
     /// The requests waiting for a backend to recover; created on first use.
-    var returnWatch: ReturnWatch?
+    var returnWatch: BackendRecoveryQueue?
     /// Sends requests mirrored to this pool; created on first use.
-    private var mirrorLane: MirrorLane?
+    private var mirrorLane: MirrorSender?
     /// The HTTP/2 connections, or nil if the pool uses only HTTP/1.1.
-    private(set) var http2: HTTP2Lane?
+    private(set) var http2: HTTP2ConnectionPool?
 
     /// Whether idle connections may be dedicated to a client or host, by configuration or by NTLM pinning.
     var keepsApart: Bool
@@ -43,7 +43,7 @@ final class LoopPool: @unchecked Sendable {
     private(set) var isRetired = false
 
     /// Creates a pool, carrying over the metrics of the `previous` pool of that name.
-    init(worker: Worker, shared: PoolShared, snapshot: PoolSnapshot, previous: LoopPool? = nil) {
+    init(worker: Worker, shared: SharedPool, snapshot: PoolSnapshot, previous: LoopPool? = nil) {
         self.worker = worker
         self.shared = shared
         self.settings = shared.settings
@@ -53,7 +53,7 @@ final class LoopPool: @unchecked Sendable {
         self.list = previous.map { LoopBackends(snapshot.roster, previous: $0.list ?? $0.makeList()) }
         self.metrics = previous?.metrics ?? PoolMetrics()
         self.retryBudget = RetryBudget(percent: shared.settings.retryBudget, loops: worker.loopCount)
-        if shared.settings.isHTTP2 || shared.settings.agreesOnProtocol { self.http2 = HTTP2Lane(pool: self) }
+        if shared.settings.isHTTP2 || shared.settings.agreesOnProtocol { self.http2 = HTTP2ConnectionPool(pool: self) }
     }
 
     /// The current backends, in order.
@@ -221,9 +221,9 @@ final class LoopPool: @unchecked Sendable {
         backend.lacksTunnels = false
     }
 
-    func useMirrorLane() -> MirrorLane {
+    func useMirrorLane() -> MirrorSender {
         if let lane = self.mirrorLane { return lane }
-        let lane = MirrorLane(pool: self)
+        let lane = MirrorSender(pool: self)
         self.mirrorLane = lane
         return lane
     }
@@ -269,7 +269,7 @@ final class LoopPool: @unchecked Sendable {
     /// Converts a pick into a lease.
     ///
     /// The caller must already hold a pool-wide slot.
-    func lease(_ pick: Pick, now: UInt64) -> BackendPick {
+    func lease(_ pick: PickResult, now: UInt64) -> BackendPick {
         switch pick {
         case .backend(let index):
             return .backend(Lease(self.backends[index], of: self, now: now))
@@ -301,14 +301,14 @@ final class LoopPool: @unchecked Sendable {
     // MARK: Waiting requests
 
     /// Puts a request, or a connection, into the queue; false when the queue is full.
-    func enqueue(_ client: any PoolClient) -> Bool {
+    func enqueue(_ client: any PoolWaiter) -> Bool {
         guard self.shared.enterQueue(loop: self.worker.index, since: client.cameAt) else { return false }
         self.waiters.insert(client)
         return true
     }
 
     /// Takes a request out of the queue, for whatever reason.
-    func dequeue(_ client: any PoolClient) {
+    func dequeue(_ client: any PoolWaiter) {
         guard self.waiters.remove(client) else { return }
         self.shared.leaveQueue(loop: self.worker.index, oldest: self.waiters.oldest)
     }

@@ -1,5 +1,5 @@
 /// A request or TCP stream that can wait in a pool's queue.
-protocol PoolClient: AnyObject {
+protocol PoolWaiter: AnyObject {
     var tried: TriedBackends { get }
     /// The arrival time in monotonic nanoseconds.
     ///
@@ -8,8 +8,8 @@ protocol PoolClient: AnyObject {
 
     // Links of the pool's queue.
     var isWaiting: Bool { get set }
-    var waitingAfter: (any PoolClient)? { get set }
-    var waitingBefore: (any PoolClient)? { get set }
+    var waitingAfter: (any PoolWaiter)? { get set }
+    var waitingBefore: (any PoolWaiter)? { get set }
 
     /// Tries to pick a backend again, and returns false to keep waiting.
     func retryPick() -> Bool
@@ -23,6 +23,6 @@ protocol PoolClient: AnyObject {
 /// The intrusive list links of a waiter in a pool's queue.
 struct QueueLinks {
     var isWaiting = false
-    var after: (any PoolClient)?
-    unowned(unsafe) var before: (any PoolClient)?
+    var after: (any PoolWaiter)?
+    unowned(unsafe) var before: (any PoolWaiter)?
 }

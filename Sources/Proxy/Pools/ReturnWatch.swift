@@ -6,12 +6,12 @@ import EventLoops
 /// The oldest request tries to connect every 100 ms. If the connection survives until the next tick, all requests
 /// proceed. An unreachable backend therefore gets few connection attempts, however many requests wait. Confined to its
 /// event loop.
-final class ReturnWatch: TimedObject {
+final class BackendRecoveryQueue: TimedObject {
     /// Nanoseconds between two attempts to connect.
     private static let interval: UInt64 = 100_000_000
 
     private unowned(unsafe) let pool: LoopPool
-    private let waiters = WaitingList()
+    private let waiters = PoolWaitQueue()
     private var count = 0
     /// Whether the pool's last connection attempt succeeded.
     var isReached = false
@@ -19,15 +19,15 @@ final class ReturnWatch: TimedObject {
     init(of pool: LoopPool) { self.pool = pool }
 
     /// The request that has waited the longest.
-    var first: (any PoolClient)? { self.waiters.first }
+    var first: (any PoolWaiter)? { self.waiters.first }
 
-    func insert(_ client: any PoolClient) {
+    func insert(_ client: any PoolWaiter) {
         self.waiters.insert(client)
         self.count += 1
         if self.count == 1 { self.setTimer() }
     }
 
-    func remove(_ client: any PoolClient) {
+    func remove(_ client: any PoolWaiter) {
         guard self.waiters.remove(client) else { return }
         self.count -= 1
         self.pool.shared.outage.leave()
@@ -54,12 +54,12 @@ extension LoopPool {
     /// Queues a request until a backend recovers.
     ///
     /// Returns false if the queue is full or the outage is too long for a restart.
-    func awaitReturn(_ client: any PoolClient, isAgain: Bool, now: UInt64) -> Bool {
+    func awaitReturn(_ client: any PoolWaiter, isAgain: Bool, now: UInt64) -> Bool {
         let outage = self.shared.outage
         outage.note(now: now)
         guard isAgain || outage.isRecent(now: now), outage.enter(limit: self.settings.queueLimit - self.shared.waiting)
         else { return false }
-        let watch = self.returnWatch ?? ReturnWatch(of: self)
+        let watch = self.returnWatch ?? BackendRecoveryQueue(of: self)
         self.returnWatch = watch
         watch.insert(client)
         return true

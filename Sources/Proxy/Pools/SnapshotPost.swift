@@ -4,10 +4,10 @@ import NIOCore
 /// Delivers pools' snapshots to the event loops.
 ///
 /// Confined to the control event loop.
-final class SnapshotPost: @unchecked Sendable {
+final class SnapshotPublisher: @unchecked Sendable {
     private let workers: [Worker]
     /// The snapshots collected during a batch.
-    private var held: [(snapshot: PoolSnapshot, pool: PoolShared)] = []
+    private var held: [(snapshot: PoolSnapshot, pool: SharedPool)] = []
     private var isHolding = false
 
     init(to workers: [Worker]) {
@@ -15,7 +15,7 @@ final class SnapshotPost: @unchecked Sendable {
     }
 
     /// Hands a snapshot to all event loops.
-    func publish(_ snapshot: PoolSnapshot, for pool: PoolShared) {
+    func publish(_ snapshot: PoolSnapshot, for pool: SharedPool) {
         self.held.append((snapshot, pool))
         if !self.isHolding { self.send() }
     }

@@ -6,11 +6,11 @@ import Logging
 import NIOCore
 
 /// Creates pool supervisors and connects them to the event loops.
-struct SupervisorMaker: Sendable {
+struct PoolSupervisorFactory: Sendable {
     let workers: [Worker]
-    let post: SnapshotPost
+    let post: SnapshotPublisher
     let controlLoop: any EventLoop
-    let surroundings: PoolSurroundings
+    let surroundings: PoolEnvironment
     let logger: Logger
 
     /// Creates a supervisor without starting it.
@@ -24,7 +24,7 @@ struct SupervisorMaker: Sendable {
         stickyKeys: KeyRing?,
         previous: PoolSupervisor?
     ) -> PoolSupervisor {
-        let shared = PoolShared(
+        let shared = SharedPool(
             pool: pool,
             loops: self.workers.count,
             isClustered: self.surroundings.isClustered,
@@ -41,7 +41,7 @@ struct SupervisorMaker: Sendable {
             logger: self.logger,
             seed: seed,
             previous: previous,
-            loops: PoolSupervisor.Loops(
+            loops: PoolSupervisor.EventLoopCallbacks(
                 publish: { post.publish($0, for: shared) },
                 offerRoom: {
                     guard shared.waiting > 0, let worker = workers.first else { return }

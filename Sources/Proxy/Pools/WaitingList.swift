@@ -4,15 +4,15 @@
 ///
 /// The list is intrusive and never allocates. Removal is O(1), as is insertion except for retries. Forward links own
 /// the members; backward links are unowned, since members are removed before they are deallocated.
-final class WaitingList {
-    private(set) var first: (any PoolClient)?
-    private unowned(unsafe) var last: (any PoolClient)?
+final class PoolWaitQueue {
+    private(set) var first: (any PoolWaiter)?
+    private unowned(unsafe) var last: (any PoolWaiter)?
 
     /// The arrival time of the oldest waiter in monotonic nanoseconds, or `UInt64.max` if there is none.
     var oldest: UInt64 { self.first?.cameAt ?? .max }
 
     /// Inserts a waiter, which must not be queued yet, in arrival order.
-    func insert(_ client: any PoolClient) {
+    func insert(_ client: any PoolWaiter) {
         client.isWaiting = true
         var before = self.last
         while let last = before, last.cameAt > client.cameAt { before = last.waitingBefore }
@@ -24,7 +24,7 @@ final class WaitingList {
     }
 
     /// Removes a client; false when it is not in the list.
-    func remove(_ client: any PoolClient) -> Bool {
+    func remove(_ client: any PoolWaiter) -> Bool {
         guard client.isWaiting else { return false }
         client.isWaiting = false
         let before = client.waitingBefore

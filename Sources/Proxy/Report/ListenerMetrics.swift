@@ -13,7 +13,7 @@ struct ListenerMetrics: Sendable {
     /// Failures to accept, such as too many open files.
     var acceptFailures: UInt64 = 0
     /// Local errors and aborts before a pool was chosen, indexed by ``AnswerReason``.
-    var reasons: [UInt64] = Array(repeating: 0, count: AnswerReason.allCases.count)
+    var reasons: [UInt64] = Array(repeating: 0, count: LocalResponseReason.allCases.count)
     /// TLS handshakes that were completed.
     var handshakes: UInt64 = 0
     /// TLS handshakes that failed, by ``HandshakeFailure``.
@@ -22,7 +22,7 @@ struct ListenerMetrics: Sendable {
     /// Requests by ``HTTPVersion``.
     var versions = SIMD4<UInt64>()
     /// QUIC packets, indexed by ``QUICOutcome``.
-    private(set) var packets: [UInt64] = Array(repeating: 0, count: QUICOutcome.allCases.count)
+    private(set) var packets: [UInt64] = Array(repeating: 0, count: QUICPacketOutcome.allCases.count)
 
     /// The counters of a UDP listener.
     var datagrams = DatagramMetrics()
@@ -33,7 +33,7 @@ struct ListenerMetrics: Sendable {
     /// Requests by the index of the route that they matched; taken from ``RouteCounts`` for a report.
     var routes: [UInt64] = []
 
-    mutating func countPackets(_ count: Int, _ outcome: QUICOutcome) {
+    mutating func countPackets(_ count: Int, _ outcome: QUICPacketOutcome) {
         self.packets[outcome.rawValue] &+= UInt64(count)
     }
 
@@ -63,20 +63,20 @@ extension ListenerReport {
         self.tunnels = metrics.tunnels
         self.accepted = Int(clamping: metrics.accepted)
         self.acceptFailures = Int(clamping: metrics.acceptFailures)
-        self.reasons = metrics.reasons.named(AnswerReason.names)
+        self.reasons = metrics.reasons.named(LocalResponseReason.names)
         for (status, count) in metrics.answers { self.answers["\(status)"] = Int(clamping: count) }
         self.handshakeFailures = metrics.handshakeFailures.named(HandshakeFailure.allCases.map(\.name))
         let versions = HTTPVersion.allCases.filter { metrics.versions[$0.rawValue] > 0 }.map {
             VersionCount("\($0.number)", requests: Int(clamping: metrics.versions[$0.rawValue]))
         }
         self.versions = versions.isEmpty ? nil : versions
-        self.packets = metrics.packets.named(QUICOutcome.allCases.map(\.name))
+        self.packets = metrics.packets.named(QUICPacketOutcome.allCases.map(\.name))
         let failures = self.acceptFailures + self.reasons.values.reduce(0, +)
-        self.traffic = Tally(requests: metrics.accepted, failures: UInt64(failures), inFlight: self.connections)
+        self.traffic = TrafficStats(requests: metrics.accepted, failures: UInt64(failures), inFlight: self.connections)
         self.datagrams = self.kind == "udp" ? metrics.datagrams.report : nil
         for (index, count) in metrics.routes.enumerated() where self.routes.indices.contains(index) {
             self.routes[index].requests = Int(clamping: count)
-            self.routes[index].traffic = Tally(requests: count, failures: 0, inFlight: 0)
+            self.routes[index].traffic = TrafficStats(requests: count, failures: 0, inFlight: 0)
         }
     }
 }

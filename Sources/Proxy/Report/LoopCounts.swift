@@ -7,7 +7,7 @@ import Statistics
 /// Counters merged from all event loops.
 ///
 /// They are keyed by name rather than index, since the loops' pool lists differ during a reload.
-struct LoopCounts: Sendable {
+struct MergedLoopMetrics: Sendable {
     var pools: [String: PoolMetrics] = [:]
     /// Keyed by backend identity.
     ///
@@ -20,14 +20,14 @@ struct LoopCounts: Sendable {
     var exchanges = 0
 
     /// Collects the counters from all event loops concurrently.
-    init(of workers: [Worker], only selection: CountSelection) async {
-        let parts = workers.map { worker in worker.eventLoop.submit { LoopPart(worker, only: selection) } }
+    init(of workers: [Worker], only selection: MetricsSelection) async {
+        let parts = workers.map { worker in worker.eventLoop.submit { LoopMetricsSnapshot(worker, only: selection) } }
         for part in parts {
             if let part = try? await part.get() { self.add(part) }
         }
     }
 
-    private mutating func add(_ part: LoopPart) {
+    private mutating func add(_ part: LoopMetricsSnapshot) {
         self.pools.reserveCapacity(part.pools.count)
         for pool in part.pools {
             self.pools[pool.name, default: PoolMetrics()].merge(pool.metrics)
@@ -45,7 +45,7 @@ struct LoopCounts: Sendable {
     }
 
     /// Counts backends as removed if they are in none of these lists, even if an event loop still has them.
-    mutating func part(except rosters: [PoolRoster]) {
+    mutating func part(except rosters: [PoolBackendList]) {
         guard !self.backends.isEmpty else { return }
         let present = Set(rosters.flatMap { $0.backends.map { ObjectIdentifier($0) } })
         for (key, sum) in self.backends where !present.contains(key) {
@@ -55,7 +55,7 @@ struct LoopCounts: Sendable {
 }
 
 /// The counters to collect from the event loops.
-struct CountSelection: Sendable {
+struct MetricsSelection: Sendable {
     /// The names of consecutive pools, beginning at index `start`.
     var pools: [String] = []
     var start = 0
@@ -75,7 +75,7 @@ struct CountSelection: Sendable {
 /// A copy of one event loop's counters.
 ///
 /// The loop only copies them, since summing thousands of backends there would delay requests.
-private struct LoopPart: Sendable {
+private struct LoopMetricsSnapshot: Sendable {
     struct Pool: Sendable {
         let name: String
         let metrics: PoolMetrics
@@ -87,7 +87,7 @@ private struct LoopPart: Sendable {
     let listeners: [(name: String, metrics: ListenerMetrics, streams: StreamTotals)]
     let exchanges: Int
 
-    init(_ worker: Worker, only selection: CountSelection) {
+    init(_ worker: Worker, only selection: MetricsSelection) {
         let now = WallClock.seconds
         self.pools = selection.pools(of: worker).map { pool in
             let backends = pool.usedBackends.compactMap { backend -> LoopBackendCounts? in
@@ -115,7 +115,7 @@ private struct LoopPart: Sendable {
 }
 
 struct LoopBackendCounts: Sendable {
-    let backend: BackendShared
+    let backend: SharedBackend
     let pool: String
     var counts: BackendCounts
     var idle: Int

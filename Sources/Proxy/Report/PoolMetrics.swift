@@ -78,7 +78,7 @@ extension PoolReport {
     mutating func add(_ metrics: PoolMetrics) {
         for (status, count) in metrics.responses.all { self.responses["\(status)"] = Int(clamping: count) }
         for (reason, count) in metrics.reasons.all {
-            self.reasons["\(AnswerReason.names[reason])"] = Int(clamping: count)
+            self.reasons["\(LocalResponseReason.names[reason])"] = Int(clamping: count)
         }
         self.faults = metrics.faults.mapValues { Int(clamping: $0) }
         self.duration = metrics.duration.report
@@ -96,20 +96,20 @@ extension PoolReport {
     /// Summarizes traffic as clients see it.
     ///
     /// Without request durations, connections count as requests.
-    private func traffic(durations: [UInt64]) -> Tally {
+    private func traffic(durations: [UInt64]) -> TrafficStats {
         let inFlight = self.backends.reduce(0) { $0 + $1.inFlight.local }
         let answered = durations.reduce(0, &+)
         guard answered > 0 else {
             let all = self.backends.map(\.counts) + [self.former]
             let (requests, failures) = all.reduce((0, 0)) { ($0.0 + $1.requests, $0.1 + $1.failures) }
-            return Tally(requests: UInt64(requests), failures: UInt64(failures), inFlight: inFlight)
+            return TrafficStats(requests: UInt64(requests), failures: UInt64(failures), inFlight: inFlight)
         }
         let errors = self.responses.reduce(0) { $1.key >= "500" ? $0 + $1.value : $0 }
-        return Tally(requests: answered, failures: UInt64(errors), inFlight: inFlight, durations: durations)
+        return TrafficStats(requests: answered, failures: UInt64(errors), inFlight: inFlight, durations: durations)
     }
 }
 
-extension AnswerReason {
+extension LocalResponseReason {
     /// The names, indexed by raw value.
     static let names = Self.allCases.map(\.name)
 }
@@ -126,7 +126,7 @@ extension [UInt64] {
 /// A histogram of durations with fixed buckets.
 struct DurationHistogram: Sendable {
     /// The bucket bounds in microseconds: 0.5 ms to 60 s, about three per decade.
-    static let bounds: [UInt32] = Tally.bounds
+    static let bounds: [UInt32] = TrafficStats.bounds
     /// Storage shared by all histograms until their first write.
     private static let noCounts = [UInt64](repeating: 0, count: Self.bounds.count + 1)
     private static let emptyReport = Histogram(

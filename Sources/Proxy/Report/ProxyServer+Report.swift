@@ -18,16 +18,16 @@ extension ProxyServer {
     static let reportedPoolsMax = 128
 
     /// A copy of one pool supervisor's state.
-    private struct Supervision: Sendable {
-        let roster: PoolRoster
+    private struct SupervisorState: Sendable {
+        let roster: PoolBackendList
         /// Empty if the report omits the backends.
         let backends: [SupervisedBackend]
-        let formerChecks: CheckCounts
+        let formerChecks: HealthCheckCounters
         /// Each backend's in-flight requests from other members.
         let elsewhere: [Int]
         /// The fraction of its weight that each backend gets during slow start.
         let warmth: [Double]
-        let leaving: [LeavingBackend]
+        let leaving: [RemovedBackend]
 
         init(_ supervisor: PoolSupervisor, withBackends: Bool = true) {
             self.roster = supervisor.roster
@@ -65,7 +65,7 @@ extension ProxyServer {
             for pool in pools { report.traffic += pool.traffic }
             take(pools)
         }
-        let counts = await LoopCounts(of: self.workers, only: CountSelection(hasListeners: true))
+        let counts = await MergedLoopMetrics(of: self.workers, only: MetricsSelection(hasListeners: true))
         let addresses = self.listeners
         report.listeners = listeners.map { listener in
             var listener = listener
@@ -97,14 +97,14 @@ extension ProxyServer {
 
     /// Reports one batch of pools, the first of which has index `start`.
     private func reports(of supervisors: [PoolSupervisor], from start: Int, isWhole: Bool) async -> [PoolReport] {
-        let selection = CountSelection(pools: supervisors.map(\.shared.settings.name), start: start)
-        var counts = await LoopCounts(of: self.workers, only: selection)
+        let selection = MetricsSelection(pools: supervisors.map(\.shared.settings.name), start: start)
+        var counts = await MergedLoopMetrics(of: self.workers, only: selection)
         let used = Set(counts.backends.values.map(\.pool))
         let gathered = self.controlLoop.submit {
             supervisors.map { supervisor in
                 let pool = supervisor.shared.pool
                 let isWanted = isWhole || pool.origin == nil || pool.healthCheck != nil || used.contains(pool.name)
-                return Supervision(supervisor, withBackends: isWanted)
+                return SupervisorState(supervisor, withBackends: isWanted)
             }
         }
         // The control loop runs until the node has ended.
@@ -119,12 +119,12 @@ extension ProxyServer {
     package func report(ofBackend name: String, in pool: String) async -> [BackendReport]? {
         let supervisors = self.state.withLockedValue { $0.supervisors }
         guard let supervisor = supervisors.first(where: { $0.shared.settings.name == pool }),
-            let supervision = try? await self.controlLoop.submit({ Supervision(supervisor) }).get()
+            let supervision = try? await self.controlLoop.submit({ SupervisorState(supervisor) }).get()
         else { return nil }
         func isMeant(_ backend: Pool.Backend) -> Bool { backend.name == name || backend.entry == name }
         let roster = supervision.roster
         let meant = zip(roster.configured, roster.backends).filter { isMeant($0.0) }.map { ObjectIdentifier($0.1) }
-        let counts = await LoopCounts(of: self.workers, only: CountSelection(pools: [pool], backends: Set(meant)))
+        let counts = await MergedLoopMetrics(of: self.workers, only: MetricsSelection(pools: [pool], backends: Set(meant)))
         return Self.backends(counts, supervision, where: isMeant)
     }
 
@@ -157,7 +157,7 @@ extension ProxyServer {
             .map(\.settings.name)
     }
 
-    private static func pool(_ shared: PoolShared, _ counts: LoopCounts, _ supervision: Supervision) -> PoolReport {
+    private static func pool(_ shared: SharedPool, _ counts: MergedLoopMetrics, _ supervision: SupervisorState) -> PoolReport {
         var pool = PoolReport()
         pool.name = shared.settings.name
         pool.algorithm = shared.settings.algorithm.rawValue
@@ -172,8 +172,8 @@ extension ProxyServer {
 
     /// Reports the current backends, followed by removed ones that still have requests in flight.
     private static func backends(
-        _ counts: LoopCounts,
-        _ supervision: Supervision,
+        _ counts: MergedLoopMetrics,
+        _ supervision: SupervisorState,
         where isWanted: (Pool.Backend) -> Bool
     ) -> [BackendReport] {
         let (roster, now) = (supervision.roster, WallClock.milliseconds)
@@ -188,7 +188,7 @@ extension ProxyServer {
             let checkedAt = UInt64(clamping: known.passedCheckAt?.nanoseconds ?? 0)
             let last = max(sum?.counts.lastSuccess ?? 0, checkedAt)
             if last > 0 { backend.lastSuccess = Int((origin &+ last) / 1_000_000_000) }
-            backend.traffic = Tally(
+            backend.traffic = TrafficStats(
                 requests: sum?.counts.requests ?? 0,
                 failures: sum?.counts.failures ?? 0,
                 inFlight: backend.inFlight.local,
@@ -226,14 +226,14 @@ extension NodeReport {
         let own = self.listeners.reduce(0) { sum, listener in
             sum + listener.answers.values.reduce(0, +) + listener.reasons.values.reduce(0, +)
         }
-        self.traffic += Tally(requests: UInt64(own), failures: 0, inFlight: 0)
+        self.traffic += TrafficStats(requests: UInt64(own), failures: 0, inFlight: 0)
         self.traffic.inFlight = UInt32(clamping: self.inFlight)
     }
 }
 
 extension BackendReport {
     /// Creates a report with only the configuration and the in-flight count.
-    fileprivate init(_ configured: Pool.Backend, _ shared: BackendShared) {
+    fileprivate init(_ configured: Pool.Backend, _ shared: SharedBackend) {
         self.init()
         self.name = configured.name
         self.entry = configured.entry
@@ -247,7 +247,7 @@ extension BackendReport {
 }
 
 extension BackendReport.Counts {
-    fileprivate init(_ counts: BackendCounts, _ checks: CheckCounts) {
+    fileprivate init(_ counts: BackendCounts, _ checks: HealthCheckCounters) {
         self.init()
         self.requests = Int(clamping: counts.requests)
         self.failures = Int(clamping: counts.failures)
@@ -260,9 +260,9 @@ extension BackendReport.Counts {
     }
 }
 
-extension BackendReport.StandingDecision {
+extension BackendReport.ActiveOverride {
     /// Returns nil if the override was cleared.
-    fileprivate init?(_ decision: Gossip.Decision, now: UInt64, value: (UInt32) -> Value) {
+    fileprivate init?(_ decision: Gossip.BackendOverride, now: UInt64, value: (UInt32) -> Value) {
         guard let number = decision.value else { return nil }
         let seconds = decision.timeLeft(wall: now).map { Double($0) / 1_000 }
         self.init(value: value(number), origin: decision.origin, expiresSeconds: seconds)
@@ -270,7 +270,7 @@ extension BackendReport.StandingDecision {
 }
 
 extension CertificateInUse {
-    fileprivate init(_ identity: Identity, of user: String) {
+    fileprivate init(_ identity: TLSIdentity, of user: String) {
         self.init(user: user, file: identity.files.certificate, expiry: identity.notAfter)
     }
 }

@@ -9,28 +9,28 @@ package import Statistics
 /// Records one event loop's finished requests for the top-N lists and for live request watchers.
 ///
 /// Confined to its event loop.
-final class LoopRequests {
+final class RequestRecorder {
     var watches: [RequestWatch] = []
     private var requests = 0
-    private var clients = TopTable()
-    private var failingClients = TopTable()
-    private var paths = TopTable()
-    private var failures = TopTable()
+    private var clients = HeavyHitterTable()
+    private var failingClients = HeavyHitterTable()
+    private var paths = HeavyHitterTable()
+    private var failures = HeavyHitterTable()
     private let salt = UInt64.random(in: .min ... .max)
 
-    func note(_ exchange: Exchange, _ reason: AnswerReason?, now: UInt64) {
+    func note(_ exchange: Exchange, _ reason: LocalResponseReason?, now: UInt64) {
         let status = exchange.record.status
         let hasFailed = status >= 400 || reason?.isBackendFailure == true
         self.requests &+= 1
         if let client = exchange.connection.client.address?.subscriber {
-            let hash = Mixing.combine(client.high ^ self.salt, client.low)
+            let hash = HashMixer.combine(client.high ^ self.salt, client.low)
             withUnsafeBytes(of: client) { text in
                 self.clients.count(hash, text: text)
                 if hasFailed { self.failingClients.count(hash, text: text) }
             }
         }
         exchange.line.withParts { _, place, _ in
-            let place = UnsafeRawBufferPointer(rebasing: place.prefix(TopTable.textMax - 2))
+            let place = UnsafeRawBufferPointer(rebasing: place.prefix(HeavyHitterTable.textMax - 2))
             let hash = XXH64.hash(place, seed: self.salt)
             self.paths.count(hash, text: place)
             if hasFailed { self.countFailure(status, place, hash: hash) }
@@ -43,7 +43,7 @@ final class LoopRequests {
         withUnsafeTemporaryAllocation(byteCount: place.count + 2, alignment: 2) { text in
             text.storeBytes(of: UInt16(clamping: status), as: UInt16.self)
             UnsafeMutableRawBufferPointer(rebasing: text[2...]).copyMemory(from: place)
-            self.failures.count(Mixing.combine(hash, UInt64(status)), text: UnsafeRawBufferPointer(text))
+            self.failures.count(HashMixer.combine(hash, UInt64(status)), text: UnsafeRawBufferPointer(text))
         }
     }
 

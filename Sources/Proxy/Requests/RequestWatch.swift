@@ -27,7 +27,7 @@ package final class RequestWatch: Sendable {
         return taken
     }
 
-    func note(_ exchange: Exchange, _ reason: AnswerReason?, now: UInt64) {
+    func note(_ exchange: Exchange, _ reason: LocalResponseReason?, now: UInt64) {
         let microseconds = (now &- exchange.record.started) / 1_000
         guard microseconds >= self.filter.microseconds, self.matches(exchange) else { return }
         // Reservoir sampling: every matching request is equally likely to be kept.
@@ -49,7 +49,7 @@ package final class RequestWatch: Sendable {
 }
 
 extension RequestRecord {
-    fileprivate init(_ exchange: Exchange, _ reason: AnswerReason?, microseconds: UInt64) {
+    fileprivate init(_ exchange: Exchange, _ reason: LocalResponseReason?, microseconds: UInt64) {
         self.init()
         (self.time, self.microseconds) = (WallClock.milliseconds, microseconds)
         (self.listener, self.client) = (exchange.connection.listener.name, exchange.connection.clientAddress)

@@ -5,37 +5,37 @@ import Statistics
 ///
 /// The table is 4-way set-associative. If a string's set is full, all four counts are decremented and the string is
 /// skipped (Misra-Gries). A count is therefore too low by at most the number of decrements in its set.
-struct TopTable: ~Copyable {
+struct HeavyHitterTable: ~Copyable {
     /// Bytes beyond this length are ignored.
     static let textMax = 128
     private static let sets = 256
     private static let ways = 4
 
     /// One cache line.
-    private struct Places {
+    private struct Bucket {
         var hashes: SIMD4<UInt64>
         var counts: SIMD4<UInt32>
         var lengths: SIMD4<UInt8>
         var losses: UInt32
     }
 
-    private let places: UnsafeMutablePointer<Places>
+    private let places: UnsafeMutablePointer<Bucket>
     private let texts: UnsafeMutableRawPointer
     private var isUsed = false
 
     /// Maps the table lazily, so that untouched pages use no memory.
     init() {
-        let size = Self.sets * (MemoryLayout<Places>.stride + Self.ways * Self.textMax)
+        let size = Self.sets * (MemoryLayout<Bucket>.stride + Self.ways * Self.textMax)
         guard let memory = mmap(nil, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0),
             memory != MAP_FAILED
         else {
             preconditionFailure("out of memory allocating the top clients and paths table")
         }
-        self.places = memory.bindMemory(to: Places.self, capacity: Self.sets)
-        self.texts = memory + Self.sets * MemoryLayout<Places>.stride
+        self.places = memory.bindMemory(to: Bucket.self, capacity: Self.sets)
+        self.texts = memory + Self.sets * MemoryLayout<Bucket>.stride
     }
 
-    deinit { munmap(self.places, Self.sets * (MemoryLayout<Places>.stride + Self.ways * Self.textMax)) }
+    deinit { munmap(self.places, Self.sets * (MemoryLayout<Bucket>.stride + Self.ways * Self.textMax)) }
 
     /// Counts a string by its hash, which must be unpredictable to clients.
     @inline(__always)
@@ -73,7 +73,7 @@ struct TopTable: ~Copyable {
                 top.counts[name(UnsafeRawBufferPointer(start: start, count: Int(places.lengths[way]))), default: 0] +=
                     Int(places.counts[way])
             }
-            self.places[set] = Places(hashes: .zero, counts: .zero, lengths: .zero, losses: 0)
+            self.places[set] = Bucket(hashes: .zero, counts: .zero, lengths: .zero, losses: 0)
         }
         self.isUsed = false
         return top

@@ -4,7 +4,7 @@ import NIOCore
 
 extension LoopAccessLog {
     /// Logs a finished TCP stream.
-    func write(_ stream: StreamConnection, now: UInt64) {
+    func write(_ stream: TCPProxyStream, now: UInt64) {
         let record = stream.record
         let isConnected = record.connected >= record.started && record.connected > 0
         let connected = isConnected ? record.connected - record.started : nil
@@ -16,7 +16,7 @@ extension LoopAccessLog {
             &line,
             version: "tcp",
             serverName: serverName,
-            outcome: AccessOutcome(
+            outcome: AccessLogOutcome(
                 pool: stream.pool,
                 backend: stream.backend?.shared,
                 reason: record.reason,

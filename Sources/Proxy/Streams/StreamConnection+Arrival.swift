@@ -8,12 +8,12 @@ import NIOSSL
 import Routing
 
 /// The preamble of a TCP stream: a PROXY header, the ClientHello if routing needs it, and the TLS handshake.
-extension StreamConnection {
+extension TCPProxyStream {
     /// Serves a client connection that has no delegate yet, once it opens.
     ///
     /// Call this on its event loop.
-    static func begin(on connection: Connection, entrance: Entrance, router: StreamRouter) {
-        let stream = StreamConnection(worker: entrance.worker, listener: entrance.listener)
+    static func begin(on connection: Connection, entrance: ConnectionDispatcher, router: TCPRouter) {
+        let stream = TCPProxyStream(worker: entrance.worker, listener: entrance.listener)
         let fronts = entrance.listener.settings.acceptProxy
         stream.meet(connection, tls: nil)
         if !fronts.isEmpty, fronts.contains(stream.source.address) { stream.arrivals.append(.introduction) }
@@ -25,13 +25,13 @@ extension StreamConnection {
     /// If a PROXY header is expected, its handler must already be in the pipeline. Throws if the channel is closed.
     static func begin(
         on channel: any Channel,
-        entrance: Entrance,
-        router: StreamRouter,
+        entrance: ConnectionDispatcher,
+        router: TCPRouter,
         tls: ListenerTLS,
         awaitsIntroduction: Bool
     ) throws {
         let pipeline = channel.pipeline.syncOperations
-        let stream = StreamConnection(worker: entrance.worker, listener: entrance.listener)
+        let stream = TCPProxyStream(worker: entrance.worker, listener: entrance.listener)
         if awaitsIntroduction { stream.arrivals.append(.introduction) }
         if router.looksAtHello {
             let handler = ClientHelloHandler()
@@ -47,7 +47,7 @@ extension StreamConnection {
     }
 
     private func meet(_ connection: Connection, tls: ClientTLS?) {
-        self.client = StreamSide(.client, of: self, on: connection, tls: tls)
+        self.client = TCPStreamSide(.client, of: self, on: connection, tls: tls)
         self.worker.streams.append(self)
         self.worker.clients.slots.acquireAnyway()
         self.listener.metrics.connections += 1
@@ -57,7 +57,7 @@ extension StreamConnection {
         self.source = RequestClient(address: place?.address, port: place?.port ?? 0, isSecure: tls != nil)
     }
 
-    func opened(_ side: StreamSide) {
+    func opened(_ side: TCPStreamSide) {
         let now = self.worker.now
         switch side.side {
         case .client: if self.arrivals.first == .introduction || self.isLetIn(now: now) { self.awaitNext(now: now) }
@@ -69,7 +69,7 @@ extension StreamConnection {
 
     /// Handles bytes while the sides are not joined: the client's are parsed or buffered, and the backend's are
     /// dropped.
-    func heard(_ bytes: ByteBuffer, from side: StreamStateMachine.Side) {
+    func heard(_ bytes: ByteBuffer, from side: TCPStreamStateMachine.Side) {
         guard side == .client, self.machine.phase != .open, self.machine.phase != .over else { return }
         if self.held == nil { self.held = bytes } else { self.held?.writeImmutableBuffer(bytes) }
         while self.machine.phase == .arriving, let arrival = self.arrivals.first, self.hasArrived(arrival) {}
@@ -79,15 +79,15 @@ extension StreamConnection {
     /// Parses one preamble step.
     ///
     /// Returns false if it is incomplete or invalid.
-    private func hasArrived(_ arrival: Arrival) -> Bool {
+    private func hasArrived(_ arrival: PreambleStep) -> Bool {
         guard let held = self.held else { return false }
         switch arrival {
         case .introduction:
-            switch held.withUnsafeReadableBytes({ ProxyHeader.parse($0) }) {
+            switch held.withUnsafeReadableBytes({ ProxyProtocolHeader.parse($0) }) {
             case .incomplete:
                 return false
             case .failed:
-                self.listener.metrics.reasons[Int(AnswerReason.malformedProxyHeader.rawValue)] &+= 1
+                self.listener.metrics.reasons[Int(LocalResponseReason.malformedProxyHeader.rawValue)] &+= 1
                 self.client?.connection.close()
                 return false
             case .complete(let header, let length):
@@ -107,7 +107,7 @@ extension StreamConnection {
     /// Handles a PROXY header or ClientHello reported by a channel handler.
     func told(_ event: Any) {
         switch event {
-        case let header as ProxyHeader: self.introduced(header)
+        case let header as ProxyProtocolHeader: self.introduced(header)
         case let outcome as ClientHelloReader.Outcome: self.heard(outcome)
         default: break
         }
@@ -137,14 +137,14 @@ extension StreamConnection {
     }
 
     /// Advances past a preamble step, ignoring duplicate or late ones.
-    private func arrived(_ arrival: Arrival) {
+    private func arrived(_ arrival: PreambleStep) {
         guard self.machine.phase == .arriving, self.arrivals.first == arrival else { return }
         self.arrivals.removeFirst()
         let now = self.worker.now
         if arrival != .introduction || self.isLetIn(now: now) { self.awaitNext(now: now) }
     }
 
-    func introduced(_ header: ProxyHeader) {
+    func introduced(_ header: ProxyProtocolHeader) {
         self.introduction = header
         if let source = header.route?.source {
             self.source.address = source.address
@@ -165,7 +165,7 @@ extension StreamConnection {
         self.arrived(.hello)
     }
 
-    func secured(_ side: StreamSide) {
+    func secured(_ side: TCPStreamSide) {
         guard let tls = side.tls, !tls.isEstablished else { return }
         if side.side == .client, !self.acceptsCertificate(of: tls) {
             self.endHandshake(.clientCertificate)
@@ -182,7 +182,7 @@ extension StreamConnection {
     }
 
     /// Whether the client's certificate, if it was asked for one, is neither expired nor revoked.
-    private func acceptsCertificate(of tls: SecuredConnection) -> Bool {
+    private func acceptsCertificate(of tls: TLSConnectionState) -> Bool {
         let listener = self.listener
         guard listener.settings.asksForCertificates, let certificate = tls.handler.peerCertificate else { return true }
         return listener.settings.tls?.accepts(certificate, at: Int(time(nil))) != false
@@ -205,7 +205,7 @@ extension StreamConnection {
     }
 }
 
-extension StreamConnection: HandshakeOwner {
+extension TCPProxyStream: HandshakeOwner {
     func endHandshake(_ failure: HandshakeFailure) {
         guard let tls = self.clientTLS, !tls.isEstablished, self.machine.phase == .arriving else { return }
         if tls.isQueued { self.listener.metrics.handshakeFailures[Int(failure.rawValue)] &+= 1 }
@@ -222,11 +222,11 @@ extension StreamConnection: HandshakeOwner {
 }
 
 /// Per-client limits.
-extension StreamConnection {
+extension TCPProxyStream {
     /// Checks bans and limits against the real client address, and resets the connection if they reject it.
     private func isLetIn(now: UInt64) -> Bool {
         if self.introduction != nil, self.listener.settings.bans?.turnsAway(self.source.address) == true {
-            self.listener.metrics.reasons[Int(AnswerReason.banned.rawValue)] &+= 1
+            self.listener.metrics.reasons[Int(LocalResponseReason.banned.rawValue)] &+= 1
             self.end(nil)
             return false
         }

@@ -8,7 +8,7 @@ import NIOSSL
 import Routing
 
 /// Backend selection for TCP streams: routing, queueing, connecting and retrying.
-extension StreamConnection {
+extension TCPProxyStream {
     /// Finds the pool by the listener's routes, and a backend in it.
     func findBackend(now: UInt64) {
         self.worker.exchangeCount += 1
@@ -25,12 +25,12 @@ extension StreamConnection {
         self.pool = pool
         // A stream is hashed by its client's address, whatever the pool's `hash_key` is, since it has nothing else.
         let isHashed = if case .none = pool.settings.hashKey { false } else { true }
-        self.hashKey = isHashed ? HashSource.clientKey(self.source.address) : 0
+        self.hashKey = isHashed ? HashKeySource.clientKey(self.source.address) : 0
         self.dispatch(pool, now: now)
     }
 
     /// Connects to a backend, or queues the stream, or ends it with `reason` if no backend is left.
-    private func dispatch(_ pool: LoopPool, orEnd reason: AnswerReason = .noBackend, now: UInt64) {
+    private func dispatch(_ pool: LoopPool, orEnd reason: LocalResponseReason = .noBackend, now: UInt64) {
         // New streams join the back of the queue; a retry has already waited.
         if self.tried.isEmpty, pool.hasWaiting {
             self.waitForRoom(pool, now: now)
@@ -95,7 +95,7 @@ extension StreamConnection {
         self.backend = backend
         self.lease = consume lease
         self.machine.connecting()
-        guard let round = AddressRound(backend.shared, timeout: pool.settings.connectTimeout) else {
+        guard let round = AddressFailover(backend.shared, timeout: pool.settings.connectTimeout) else {
             self.backendFailed(.backendUnreachable, now: now)
             return
         }
@@ -104,7 +104,7 @@ extension StreamConnection {
     }
 
     /// Connects to one address of the backend.
-    private func connect(_ round: AddressRound, of pool: LoopPool, now: UInt64) {
+    private func connect(_ round: AddressFailover, of pool: LoopPool, now: UInt64) {
         self.round = round
         self.arm(.connecting, now: now, after: round.timeout)
         guard let upstream = self.openConnection(to: round.address, of: pool) else {
@@ -117,24 +117,24 @@ extension StreamConnection {
     /// Starts connecting.
     ///
     /// Returns nil if TLS setup fails.
-    private func openConnection(to address: SocketAddress, of pool: LoopPool) -> StreamSide? {
+    private func openConnection(to address: SocketAddress, of pool: LoopPool) -> TCPStreamSide? {
         let connector = self.worker.connector
         guard let secured = pool.shared.tls else {
             let connection = connector.connect(to: address, by: nil, for: self.worker)
-            return StreamSide(.backend, of: self, on: connection, tls: nil)
+            return TCPStreamSide(.backend, of: self, on: connection, tls: nil)
         }
         guard let endpoint = self.backend?.shared.endpoint,
             let handler = try? secured.handler(
                 for: endpoint,
-                host: self.hello?.serverName.flatMap { RequestedName.ofHost($0) },
+                host: self.hello?.serverName.flatMap { BackendSNI.ofHost($0) },
                 isStream: true
             )
         else { return nil }
-        let tls = SecuredConnection(handler)
+        let tls = TLSConnectionState(handler)
         // With TLS, the PROXY header precedes the handshake; otherwise it goes out with the client's first bytes.
         let header = self.announcement(for: pool)
         let connection = connector.connect(to: address, by: tls, after: header, for: self.worker)
-        return StreamSide(.backend, of: self, on: connection, tls: tls)
+        return TCPStreamSide(.backend, of: self, on: connection, tls: tls)
     }
 
     /// Tries the backend's next address after a connect error.
@@ -153,23 +153,23 @@ extension StreamConnection {
 
     /// The PROXY header for the backend; nil in pools that send none.
     private func announcement(for pool: LoopPool) -> ByteBuffer? {
-        pool.settings.sendProxy.map { ByteBuffer(bytes: ProxyHeader(route: self.clientRoute).bytes($0)) }
+        pool.settings.sendProxy.map { ByteBuffer(bytes: ProxyProtocolHeader(route: self.clientRoute).bytes($0)) }
     }
 
     /// The client's address and the one that it connected to; nil for a Unix socket.
-    private var clientRoute: ProxyHeader.AddressPair? {
+    private var clientRoute: ProxyProtocolHeader.AddressPair? {
         if let route = self.introduction?.route { return route }
         guard let address = self.source.address, let destination = self.client?.connection.localPlace else {
             return nil
         }
-        return ProxyHeader.AddressPair(
-            source: ProxyHeader.Place(address, port: self.source.port),
+        return ProxyProtocolHeader.AddressPair(
+            source: ProxyProtocolHeader.AddressAndPort(address, port: self.source.port),
             destination: destination
         )
     }
 
     /// Starts forwarding once the backend connection and any TLS handshake are complete.
-    func connected(_ upstream: StreamSide, now: UInt64) {
+    func connected(_ upstream: TCPStreamSide, now: UInt64) {
         guard self.upstream === upstream, let client = self.client, let pool = self.pool, let backend = self.backend
         else { return }
         // The backend has left the pool, or its streams were ended, while this one was still connecting.
@@ -226,7 +226,7 @@ extension StreamConnection {
         let error = ChannelError.connectTimeout(.nanoseconds(Int64(clamping: now &- began)))
         guard let reason = self.connectElsewhere(after: error, now: now) else { return }
         self.backend?.counts.connectFailures &+= 1
-        self.backendFailed(AnswerReason(connectError: reason), now: now)
+        self.backendFailed(LocalResponseReason(connectError: reason), now: now)
     }
 
     /// Resets the backend connection and detaches it from this stream.
@@ -238,7 +238,7 @@ extension StreamConnection {
     }
 
     /// Retries on another backend after a failure that occurred before any bytes were exchanged.
-    func backendFailed(_ reason: AnswerReason, now: UInt64) {
+    func backendFailed(_ reason: LocalResponseReason, now: UInt64) {
         guard let pool = self.pool, let failed = self.backend else { return }
         self.endLease()
         if reason.isBackendFailure { pool.recordFailure(reason, backend: failed) }

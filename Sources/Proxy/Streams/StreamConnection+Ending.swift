@@ -5,7 +5,7 @@ import NIOCore
 import Routing
 
 /// The end of a TCP stream: both sides finish, one fails and the other is reset, or Apus closes both.
-extension StreamConnection {
+extension TCPProxyStream {
     /// How long one side may keep sending after the other has closed; the same as an HTTP lingering close.
     private static let lingerTime: UInt64 = 5_000_000_000
     /// Activity is polled this often per idle timeout, so that forwarding never reads the clock.
@@ -52,7 +52,7 @@ extension StreamConnection {
     // MARK: Connection events
 
     /// Handles a half-close.
-    func inputEnded(_ side: StreamSide) {
+    func inputEnded(_ side: TCPStreamSide) {
         // The ClientHello can no longer be completed.
         if self.machine.phase == .arriving, self.arrivals.first == .hello { self.giveUpHello() }
         // Neither can a PROXY header or a TLS handshake.
@@ -70,7 +70,7 @@ extension StreamConnection {
         }
     }
 
-    func closed(_ side: StreamSide) {
+    func closed(_ side: TCPStreamSide) {
         let now = self.worker.now
         let wasConnecting = self.machine.phase == .connecting
         var failure = side.failure
@@ -114,15 +114,15 @@ extension StreamConnection {
     }
 
     /// Returns the reason for a premature close.
-    private func reason(of side: StreamSide, failure: (any Error)?, wasConnecting: Bool) -> AnswerReason {
+    private func reason(of side: TCPStreamSide, failure: (any Error)?, wasConnecting: Bool) -> LocalResponseReason {
         guard side.side == .backend else { return .clientGone }
-        if wasConnecting { return failure.map { AnswerReason(connectError: $0) } ?? .backendUnreachable }
+        if wasConnecting { return failure.map { LocalResponseReason(connectError: $0) } ?? .backendUnreachable }
         // With TLS 1.3, a backend rejects a missing or invalid client certificate only after the handshake.
         let isRefusal = failure.flatMap { BackendTLSError($0) }?.kind == .alert
         return isRefusal ? .tlsAlertReceived : .connectionTerminated
     }
 
-    func perform(_ action: StreamStateMachine.Action, now: UInt64) {
+    func perform(_ action: TCPStreamStateMachine.Action, now: UInt64) {
         switch action {
         case .none, .retry: break
         case .finish(.client): self.client?.connection.endOutput()
@@ -142,7 +142,7 @@ extension StreamConnection {
     /// - Parameters:
     ///   - reason: The reason to record, or nil if it is counted elsewhere.
     ///   - abruptly: Whether to reset them, so that truncated data is not mistaken for complete.
-    func end(_ reason: AnswerReason?, abruptly: Bool = true) {
+    func end(_ reason: LocalResponseReason?, abruptly: Bool = true) {
         guard self.machine.phase != .over else { return }
         self.machine.abandoned()
         self.record.reason = self.record.reason ?? reason

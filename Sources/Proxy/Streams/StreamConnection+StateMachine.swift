@@ -3,7 +3,7 @@ import Routing
 /// The state machine of a proxied TCP stream: a client connection and its backend connection.
 ///
 /// It does no I/O: each event is a mutating function that returns an action. Either side may half-close.
-struct StreamStateMachine {
+struct TCPStreamStateMachine {
     /// One of the two connections.
     enum Side: Equatable {
         case client

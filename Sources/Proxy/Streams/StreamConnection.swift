@@ -9,7 +9,7 @@ import Routing
 ///
 /// This class performs the actions that ``StreamStateMachine`` returns. Each ``StreamSide`` forwards the bytes that it
 /// receives. Confined to its event loop.
-final class StreamConnection: TimedObject, PoolClient {
+final class TCPProxyStream: TimedObject, PoolWaiter {
     enum DeadlinePurpose {
         /// The next preamble step.
         case arrival
@@ -25,7 +25,7 @@ final class StreamConnection: TimedObject, PoolClient {
     }
 
     /// The steps that precede the client's payload, in order.
-    enum Arrival {
+    enum PreambleStep {
         case introduction
         case hello
         case handshake
@@ -33,13 +33,13 @@ final class StreamConnection: TimedObject, PoolClient {
 
     let worker: Worker
     let listener: LoopListener
-    var machine = StreamStateMachine()
+    var machine = TCPStreamStateMachine()
     var purpose = DeadlinePurpose.arrival
 
     // The client.
     /// Nil before the connection is made and once it is gone.
-    var client: StreamSide?
-    var arrivals: [Arrival] = []
+    var client: TCPStreamSide?
+    var arrivals: [PreambleStep] = []
     /// Reads the ClientHello when Apus terminates TLS; nil once it is done.
     var helloHandler: ClientHelloHandler?
     /// Reads the ClientHello where TLS is passed through.
@@ -48,9 +48,9 @@ final class StreamConnection: TimedObject, PoolClient {
     var hello: ClientHello?
     var source = RequestClient()
     /// The stream's slot in `client_limit`, if one is set.
-    var counted: CountedConnection?
+    var counted: ClientConnectionSlot?
     /// The client's PROXY header; nil without one.
-    var introduction: ProxyHeader?
+    var introduction: ProxyProtocolHeader?
     /// Client bytes received before the backend connected: one read, plus the kernel's buffer if the client
     /// half-closed.
     var held: ByteBuffer?
@@ -60,13 +60,13 @@ final class StreamConnection: TimedObject, PoolClient {
     var backend: LoopBackend?
     /// The stream's slot at ``backend``, if any.
     var lease: Lease?
-    var upstream: StreamSide?
+    var upstream: TCPStreamSide?
     /// The backend addresses being tried; nil once connecting has succeeded or failed.
-    var round: AddressRound?
+    var round: AddressFailover?
     var tried = TriedBackends()
     var hashKey: UInt64 = 0
 
-    var record = StreamRecord()
+    var record = TCPStreamRecord()
     /// Whether the stream counts as in flight, which starts with backend selection.
     var isInFlight = false
     /// The number of consecutive idle checks without traffic.
@@ -75,11 +75,11 @@ final class StreamConnection: TimedObject, PoolClient {
     var untakenBytes = 0
 
     // Links of the worker's list of streams and of the pool's queue.
-    var nextStream: StreamConnection?
-    unowned(unsafe) var previousStream: StreamConnection?
+    var nextStream: TCPProxyStream?
+    unowned(unsafe) var previousStream: TCPProxyStream?
     var isWaiting = false
-    var waitingAfter: (any PoolClient)?
-    unowned(unsafe) var waitingBefore: (any PoolClient)?
+    var waitingAfter: (any PoolWaiter)?
+    unowned(unsafe) var waitingBefore: (any PoolWaiter)?
     var cameAt: UInt64 { self.record.started }
 
     init(worker: Worker, listener: LoopListener) {
@@ -90,7 +90,7 @@ final class StreamConnection: TimedObject, PoolClient {
     // MARK: Bytes
 
     /// Counts forwarded bytes and resets the idle timeout.
-    func passed(_ count: Int, from side: StreamStateMachine.Side) {
+    func passed(_ count: Int, from side: TCPStreamStateMachine.Side) {
         self.quietQuarters = 0
         self.machine.passed()
         switch side {
@@ -113,7 +113,7 @@ final class StreamConnection: TimedObject, PoolClient {
     /// Whether to read from a side that has no peer, either for the preamble or to let it finish.
     ///
     /// The client's payload stays in the kernel until a backend is connected.
-    func listens(to side: StreamStateMachine.Side) -> Bool {
+    func listens(to side: TCPStreamStateMachine.Side) -> Bool {
         switch self.machine.phase {
         case .arriving, .open, .over: true
         case .seeking, .connecting: side == .backend

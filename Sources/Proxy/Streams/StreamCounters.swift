@@ -5,7 +5,7 @@ import Statistics
 final class StreamCounter {
     let pool: String
     /// Nil for the total of all removed backends.
-    let backend: BackendShared?
+    let backend: SharedBackend?
     /// The number of open connections.
     var open = 0
     /// The total number of connections.
@@ -15,7 +15,7 @@ final class StreamCounter {
     /// Bytes sent to clients.
     var sent: UInt64 = 0
 
-    init(pool: String, backend: BackendShared?) {
+    init(pool: String, backend: SharedBackend?) {
         self.pool = pool
         self.backend = backend
     }
@@ -30,7 +30,7 @@ struct StreamCounters {
     private var former: [String: StreamCounter] = [:]
 
     /// Counts a new connection to a backend, and returns the counter for its bytes and its close.
-    mutating func begin(at backend: BackendShared, of pool: LoopPool) -> StreamCounter {
+    mutating func begin(at backend: SharedBackend, of pool: LoopPool) -> StreamCounter {
         let key = ObjectIdentifier(backend)
         let counter = self.counters[key] ?? StreamCounter(pool: pool.settings.name, backend: backend)
         self.counters[key] = counter
@@ -40,7 +40,7 @@ struct StreamCounters {
     }
 
     /// Retires the counter of a removed backend.
-    mutating func part(with backend: BackendShared) {
+    mutating func part(with backend: SharedBackend) {
         if let counter = self.counters.removeValue(forKey: ObjectIdentifier(backend)) { self.leaving.append(counter) }
         for counter in self.leaving where counter.open == 0 {
             let former = self.former[counter.pool] ?? StreamCounter(pool: counter.pool, backend: nil)

@@ -5,18 +5,18 @@ import Routing
 /// An intrusive list of one event loop's TCP streams, newest first.
 ///
 /// Confined to its event loop.
-final class StreamList {
-    private var first: StreamConnection?
+final class TCPStreamList {
+    private var first: TCPProxyStream?
     private(set) var count = 0
 
-    func append(_ stream: StreamConnection) {
+    func append(_ stream: TCPProxyStream) {
         stream.nextStream = self.first
         self.first?.previousStream = stream
         self.first = stream
         self.count += 1
     }
 
-    func remove(_ stream: StreamConnection) {
+    func remove(_ stream: TCPProxyStream) {
         let (previous, next) = (stream.previousStream, stream.nextStream)
         stream.previousStream = nil
         stream.nextStream = nil
@@ -26,8 +26,8 @@ final class StreamList {
     }
 
     /// Returns the matching streams as an array, since ending one may start or end others.
-    private func all(where isMeant: (StreamConnection) -> Bool = { _ in true }) -> [StreamConnection] {
-        var found: [StreamConnection] = []
+    private func all(where isMeant: (TCPProxyStream) -> Bool = { _ in true }) -> [TCPProxyStream] {
+        var found: [TCPProxyStream] = []
         var stream = self.first
         while let current = stream {
             if isMeant(current) { found.append(current) }
@@ -41,7 +41,7 @@ final class StreamList {
     }
 
     /// Ends the streams to a backend that is down or has finished draining.
-    func end(at backend: BackendShared) {
+    func end(at backend: SharedBackend) {
         for stream in self.all(where: { $0.isServed(by: backend) }) { stream.end(.backendWithdrawn) }
     }
 
@@ -51,9 +51,9 @@ final class StreamList {
     }
 }
 
-extension StreamConnection {
+extension TCPProxyStream {
     /// Whether bytes pass between the client and this backend.
-    fileprivate func isServed(by backend: BackendShared) -> Bool {
+    fileprivate func isServed(by backend: SharedBackend) -> Bool {
         self.lease != nil && self.machine.phase == .open && self.backend?.shared === backend
     }
 

@@ -3,7 +3,7 @@ import Routing
 /// The timings and results of a TCP stream, for metrics and the access log.
 ///
 /// Times are monotonic nanoseconds.
-struct StreamRecord {
+struct TCPStreamRecord {
     /// When the client connected.
     var started: UInt64 = 0
     /// When the connection to the backend was established; 0 when none was.
@@ -17,7 +17,7 @@ struct StreamRecord {
     /// The failed backends and their reasons, for the access log.
     var failedAttempts = ""
     /// Why the stream ended prematurely, or nil after a clean close.
-    var reason: AnswerReason?
+    var reason: LocalResponseReason?
     /// Counts for listener and backend; nil while there is no backend.
     var counter: StreamCounter?
     /// Whether the stream has been recorded in metrics and the log.

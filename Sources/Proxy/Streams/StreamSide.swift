@@ -9,24 +9,24 @@ import NIOSSL
 /// until it is sent.
 ///
 /// Confined to its event loop.
-final class StreamSide: ConnectionUser {
-    let side: StreamStateMachine.Side
+final class TCPStreamSide: ConnectionDelegate {
+    let side: TCPStreamStateMachine.Side
     /// Nil without TLS.
-    let tls: SecuredConnection?
+    let tls: TLSConnectionState?
     let connection: Connection
     /// The error that closed the connection, if any.
     private(set) var failure: (any Error)?
     /// The owning stream; nil once this side is abandoned or closed.
-    private var stream: StreamConnection?
+    private var stream: TCPProxyStream?
     /// The side that bytes are forwarded to, if any.
-    private var other: StreamSide?
+    private var other: TCPStreamSide?
 
     /// Wraps a connection and becomes its delegate.
     init(
-        _ side: StreamStateMachine.Side,
-        of stream: StreamConnection,
+        _ side: TCPStreamStateMachine.Side,
+        of stream: TCPProxyStream,
         on connection: Connection,
-        tls: SecuredConnection?
+        tls: TLSConnectionState?
     ) {
         self.side = side
         self.stream = stream
@@ -37,7 +37,7 @@ final class StreamSide: ConnectionUser {
     }
 
     /// Starts forwarding to the other side.
-    func join(_ other: StreamSide) { self.other = other }
+    func join(_ other: TCPStreamSide) { self.other = other }
 
     /// Stops forwarding because the other side has closed.
     func part() { self.other = nil }

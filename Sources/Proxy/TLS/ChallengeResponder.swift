@@ -6,7 +6,7 @@ import Routing
 /// Responds to ACME HTTP-01 challenges (RFC 8555 section 8.3).
 ///
 /// Any node can respond, since the response depends only on the token and the shared ACME account.
-struct ChallengeResponder: Sendable {
+struct HTTPChallengeResponder: Sendable {
     private static let path = Array("/.well-known/acme-challenge/".utf8)
     private static let tokenSize = 16...256
 
@@ -30,14 +30,14 @@ struct ChallengeResponder: Sendable {
     }
 
     /// Returns the challenge response for a path, or nil if the request is routed normally.
-    func answer(to path: UnsafeRawBufferPointer) -> RouteAnswer? {
+    func answer(to path: UnsafeRawBufferPointer) -> RouteResponse? {
         guard Self.tokenSize.contains(path.count - Self.path.count), path.starts(with: Self.path) else { return nil }
         let token = UnsafeRawBufferPointer(rebasing: path.dropFirst(Self.path.count))
-        guard FieldText.isToken(token) else { return nil }
+        guard HeaderSyntax.isToken(token) else { return nil }
         let text = String(decoding: token, as: UTF8.self)
         return self.issued.answer(to: text, isExpected: self.isRouted).map { answer in
             let fields = "Content-Type: text/plain\r\nContent-Length: \(answer.utf8.count)\r\n"
-            return RouteAnswer(
+            return RouteResponse(
                 status: 200,
                 head: Array("HTTP/1.1 200 OK\r\n\(fields)".utf8),
                 body: Array(answer.utf8)

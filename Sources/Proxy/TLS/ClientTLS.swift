@@ -12,17 +12,17 @@ protocol HandshakeOwner: AnyObject {
 extension ClientConnection: HandshakeOwner {}
 
 /// A client's TLS details, for requests and logs.
-protocol ClientSecurity: ClientIdentity {
+protocol ClientTLSInfo: ClientIdentity {
     /// The server certificate that was presented, or nil if the listener has only one.
-    var shown: ShownCertificate? { get set }
+    var shown: PresentedCertificate? { get set }
     /// The negotiated TLS version; nil until the handshake completes.
     var version: StaticString? { get }
 }
 
-final class ClientTLS: SecuredConnection, ClientSecurity {
+final class ClientTLS: TLSConnectionState, ClientTLSInfo {
     var certificate: [UInt8] = []
     var subject = ""
-    var shown: ShownCertificate?
+    var shown: PresentedCertificate?
     var version: StaticString?
     /// The owning connection, set only during the handshake.
     fileprivate(set) var owner: (any HandshakeOwner)?

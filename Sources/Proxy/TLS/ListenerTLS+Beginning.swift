@@ -52,7 +52,7 @@ extension ListenerTLS {
         {
             do {
                 let pipeline = context.pipeline.syncOperations
-                try pipeline.addHandler(ProofHandler(), position: .after(tls.handler))
+                try pipeline.addHandler(TLSALPNChallengeHandler(), position: .after(tls.handler))
                 try tls.change(to: NIOSSLServerHandler(context: proof), in: context.channel)
                 return true
             } catch { return false }
@@ -71,7 +71,7 @@ extension ListenerTLS {
         guard let choice = snapshot.choice else { return true }
         let place = choice.place(for: hello)
         // Without SNI, the client could not have selected another certificate.
-        if hello.serverName != nil { tls.shown = ShownCertificate(choice, place: place) }
+        if hello.serverName != nil { tls.shown = PresentedCertificate(choice, place: place) }
         if let other = snapshot.others[place], place != choice.place(forName: hello.serverName) {
             do { try tls.change(to: snapshot.handler(other), in: context.channel) } catch { return false }
         }
@@ -82,7 +82,7 @@ extension ListenerTLS {
 /// Closes an ACME TLS-ALPN-01 validation connection after its handshake.
 ///
 /// It must serve no requests, because it bypasses the listener's client certificate check.
-private final class ProofHandler: ChannelInboundHandler {
+private final class TLSALPNChallengeHandler: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {}

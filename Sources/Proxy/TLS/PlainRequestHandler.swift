@@ -8,7 +8,7 @@ import Routing
 /// Redirects a plain HTTP request on a TLS port to `https`, and writes it to the access log.
 ///
 /// It sits in front of the TLS handler until the first byte identifies the protocol. Confined to its event loop.
-final class PlainRequestHandler: ChannelInboundHandler, RemovableChannelHandler, @unchecked Sendable {
+final class PlainHTTPRedirectHandler: ChannelInboundHandler, RemovableChannelHandler, @unchecked Sendable {
     typealias InboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer
 
@@ -72,7 +72,7 @@ final class PlainRequestHandler: ChannelInboundHandler, RemovableChannelHandler,
             return
         }
         client.notePlainRequest()
-        InnerConnection.send(head, for: client, by: listener) { answer in
+        SubrequestConnection.send(head, for: client, by: listener) { answer in
             guard let answer, let context = self.context else { return client.closeNow() }
             let written = context.eventLoop.makePromise(of: Void.self)
             context.writeAndFlush(self.wrapOutboundOut(answer), promise: written)
@@ -86,7 +86,7 @@ extension LoopListener {
     ///
     /// Returns nil if that route cannot be compiled.
     fileprivate func leadingToTLS(_ head: ByteBuffer) -> LoopListener? {
-        let host = head.withUnsafeReadableBytes { FieldLines.list(of: "host", in: $0) } ?? []
+        let host = head.withUnsafeReadableBytes { HeaderLines.list(of: "host", in: $0) } ?? []
         guard let router = try? Router([host.isEmpty ? Route.askingForTLS : .toTLS]) else { return nil }
         let own = self.copy(with: router)
         // Close the connection after the response.

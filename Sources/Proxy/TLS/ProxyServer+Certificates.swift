@@ -63,7 +63,7 @@ extension ProxyServer {
     /// Warns once a day about certificates and CRLs that expire soon.
     private static func tellExpiries(
         of files: [any ExpiringFiles],
-        _ told: NIOLockedValueBox<ToldReasons>,
+        _ told: NIOLockedValueBox<RepeatedLogThrottle>,
         _ logger: Logger
     ) {
         let now = Int(time(nil))

@@ -6,29 +6,29 @@ import Tracing
 /// Sends spans to an OpenTelemetry collector with OTLP/HTTP.
 ///
 /// It uses protobuf, the default of the OpenTelemetry SDKs, since some collectors do not accept JSON.
-struct Collector: Sendable {
+struct OTLPClient: Sendable {
     /// The timeout per request, as in the OpenTelemetry SDKs.
     static let patience = Duration.seconds(10)
     private static let answerSize = 65_536
 
-    let traces: Traces
-    private let address: WebAddress
+    let traces: TracingSettings
+    private let address: HTTPURL
     private let fields: [(name: String, value: String)]
-    private let source: SpanSource
+    private let source: OTLPRequestEncoder
     private let client: HTTPClient
 
     /// Creates a client for the configured collector.
     ///
     /// `node` holds the default resource attributes, which the configuration may override. Throws if the URL or the CA
     /// certificates are invalid.
-    init(_ traces: Traces, node: [String: String], version: String, eventLoop: any EventLoop) throws {
-        guard let address = WebAddress(traces.url) else { throw HTTPClient.Failure(text: "traces.to is not a URL") }
+    init(_ traces: TracingSettings, node: [String: String], version: String, eventLoop: any EventLoop) throws {
+        guard let address = HTTPURL(traces.url) else { throw HTTPClient.Failure(text: "traces.to is not a URL") }
         self.traces = traces
         self.address = address
         self.fields =
             [("Content-Type", "application/x-protobuf")] + traces.headers.map { (name: $0.name, value: $0.value) }
         let attributes = node.merging(traces.attributes) { $1 }.sorted { $0.key < $1.key }
-        self.source = SpanSource(attributes.map { (name: $0.key, value: $0.value) }, version: version)
+        self.source = OTLPRequestEncoder(attributes.map { (name: $0.key, value: $0.value) }, version: version)
         self.client = try HTTPClient(trusting: traces.authorities, eventLoop: eventLoop)
     }
 
@@ -50,7 +50,7 @@ struct Collector: Sendable {
                 body: answer.body
             )
             guard case .taken(let refused) = outcome else { return (outcome, "status \(answer.status)") }
-            return (outcome, refused == 0 ? nil : "spans rejected: \(PartialSuccess(answer.body).reason)")
+            return (outcome, refused == 0 ? nil : "spans rejected: \(OTLPPartialSuccess(answer.body).reason)")
         } catch {
             return (.postponed(seconds: nil), error.text)
         }

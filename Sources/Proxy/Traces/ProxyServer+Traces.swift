@@ -11,17 +11,17 @@ extension ProxyServer {
         for name: String,
         version: String,
         on eventLoop: any EventLoop
-    ) throws -> Collector? {
+    ) throws -> OTLPClient? {
         try configuration.traces.map { traces in
             var node = ["service.name": "apus", "service.instance.id": name]
             if !version.isEmpty { node["service.version"] = version }
             if let zone = configuration.node.zone { node["cloud.availability_zone"] = zone }
-            return try Collector(traces, node: node, version: version, eventLoop: eventLoop)
+            return try OTLPClient(traces, node: node, version: version, eventLoop: eventLoop)
         }
     }
 
     /// Creates the collector client for a reload.
-    func collector(of configuration: Configuration) throws -> Collector? {
+    func collector(of configuration: Configuration) throws -> OTLPClient? {
         let name = self.maker.surroundings.nodeName
         return try Self.collector(of: configuration, for: name, version: self.version, on: self.controlLoop)
     }

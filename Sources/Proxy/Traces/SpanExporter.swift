@@ -7,17 +7,17 @@ import Tracing
 final class SpanExporter: Sendable {
     private struct State {
         var queue = SpanQueue(limit: 0)
-        var collector: Collector?
+        var collector: OTLPClient?
         /// Whether tracing was disabled, so that failed exports are dropped rather than retried.
         var isRetired = false
         var isSending = false
         /// The error of the last export, if it failed.
         var trouble: String?
-        var told = Told()
+        var told = LoggedState()
     }
 
     /// The state at the last log message.
-    private struct Told {
+    private struct LoggedState {
         var trouble: String?
         var lost: UInt64 = 0
         var time: ContinuousClock.Instant?
@@ -39,7 +39,7 @@ final class SpanExporter: Sendable {
     /// Switches to a new collector.
     ///
     /// If it is nil, queued spans still go to the previous one.
-    func use(_ collector: Collector?) {
+    func use(_ collector: OTLPClient?) {
         self.state.withLockedValue { state in
             state.isRetired = collector == nil
             guard let collector else { return }
@@ -59,7 +59,7 @@ final class SpanExporter: Sendable {
         }
         guard isFree else { return }
         Task {
-            while await self.sendNext(now: self.seconds, within: Collector.patience) {}
+            while await self.sendNext(now: self.seconds, within: OTLPClient.patience) {}
             self.state.withLockedValue { $0.isSending = false }
             self.tell()
         }
@@ -102,7 +102,7 @@ final class SpanExporter: Sendable {
             let isDue = isEnd || told.time.map { .now - $0 >= interval } ?? true
             let all = state.queue.counts.refused + state.queue.counts.dropped
             guard isDue, all > told.lost || hasChanged else { return nil }
-            state.told = Told(trouble: state.trouble, lost: all, time: .now)
+            state.told = LoggedState(trouble: state.trouble, lost: all, time: .now)
             return (state.trouble, told.trouble != nil, all - told.lost)
         }
         guard let news else { return }

@@ -8,7 +8,7 @@ import Routing
 import Tracing
 
 /// Creates one span per exchange, between the client's and the backend's, following OpenTelemetry's HTTP conventions.
-enum Spans {
+enum ExchangeTracing {
     // MARK: Starting a span
 
     /// Begins the span of a request whose head was just parsed.
@@ -63,7 +63,7 @@ enum Spans {
         span.add("url.path", request.path)
         if head.hasQuery {
             var query: [UInt8] = []
-            ShownURL.pieces(ofQuery: head.query.slice(of: bytes)) { query += $0 }
+            URLRedactor.pieces(ofQuery: head.query.slice(of: bytes)) { query += $0 }
             query.withUnsafeBytes { span.add("url.query", $0) }
         }
         if !head.host.isEmpty {
@@ -79,7 +79,7 @@ enum Spans {
     // MARK: During the exchange
 
     /// Adds the route's attributes, or drops the span if the route disables tracing.
-    static func follow(_ exchange: Exchange, by place: RoutePlace) {
+    static func follow(_ exchange: Exchange, by place: RouteLocation) {
         // A `forward_auth` subrequest uses a synthetic route that the listener may not have.
         guard let route = exchange.connection.listener.settings.routes.label(at: place) else { return }
         guard route.isTraced else {
@@ -122,7 +122,7 @@ enum Spans {
     // MARK: Ending a span
 
     /// Ends the span with its exchange, and returns its ids.
-    static func close(_ exchange: Exchange, _ reason: AnswerReason?) -> TraceContext? {
+    static func close(_ exchange: Exchange, _ reason: LocalResponseReason?) -> TraceContext? {
         guard var span = exchange.span.take() else { return nil }
         if span.isRecorded { self.end(&span, of: exchange, reason) }
         return span.context
@@ -135,7 +135,7 @@ enum Spans {
         exchange.span = span
     }
 
-    private static func end(_ span: inout SpanRecord, of exchange: Exchange, _ reason: AnswerReason?) {
+    private static func end(_ span: inout SpanRecord, of exchange: Exchange, _ reason: LocalResponseReason?) {
         let status = exchange.record.status
         if status != 0 { span.add("http.response.status_code", status) }
         if let pool = exchange.pool { span.add("apus.pool", pool.settings.name) }
@@ -176,7 +176,7 @@ enum Spans {
     }
 }
 
-extension AnswerReason {
+extension LocalResponseReason {
     /// Whether the span is marked as failed: a 5xx, or an incomplete response whichever side caused it.
     fileprivate var isFailure: Bool { self.status == 0 || self.status >= 500 }
 }

@@ -9,14 +9,14 @@ final class TraceSettings: Sendable {
     /// Whether incoming trace contexts are continued.
     let followsParents: Bool
     /// The request header that forces sampling on or off, if any.
-    private let header: RequestField?
+    private let header: RequestHeaderLookup?
 
     /// Nil for a listener whose requests have no spans.
     init?(_ listener: Listener) {
         guard let sample = listener.sample else { return nil }
         self.sampler = SpanSampler(share: sample.share ?? SpanSampler.whole)
         self.followsParents = sample.followsParents ?? true
-        self.header = sample.header.map { RequestField($0) }
+        self.header = sample.header.map { RequestHeaderLookup($0) }
     }
 
     /// Returns the request's sampling preference, or nil if it has none.

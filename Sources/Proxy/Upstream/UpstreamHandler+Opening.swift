@@ -6,9 +6,9 @@ import NIOSSL
 /// Connection setup: trying each backend address, and the TLS handshake.
 extension UpstreamHandler {
     /// The state of a connection that is being opened.
-    struct Opening {
+    struct ConnectAttempt {
         /// The current and remaining addresses to try.
-        let round: AddressRound
+        let round: AddressFailover
         /// When connecting started, in monotonic nanoseconds.
         let began: UInt64
         /// Whether TCP has connected and the TLS handshake is in progress.
@@ -16,8 +16,8 @@ extension UpstreamHandler {
     }
 
     /// Connects to one backend address, then calls the pool's `connectEnded` or `connectFailed`.
-    func connect(_ round: AddressRound, now: UInt64) {
-        self.opening = Opening(round: round, began: now)
+    func connect(_ round: AddressFailover, now: UInt64) {
+        self.opening = ConnectAttempt(round: round, began: now)
         self.pool.worker.timers.set(self, now: now, after: round.timeout)
         // Without TLS the PROXY header goes out together with the first request.
         let header = self.tls == nil ? nil : self.announcement?.takeHeader()
@@ -62,7 +62,7 @@ extension UpstreamHandler {
     }
 
     /// Reports a failed TCP connect or TLS handshake to the pool.
-    func openingFailed(_ opening: Opening) {
+    func openingFailed(_ opening: ConnectAttempt) {
         if opening.isAccepted {
             self.pool.connectEnded(self, .failure(self.lastError ?? NIOSSLError.uncleanShutdown))
         } else {

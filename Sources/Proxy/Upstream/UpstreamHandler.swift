@@ -13,19 +13,19 @@ final class UpstreamHandler: TimedObject, @unchecked Sendable {
     /// The backend's generation when the connection was made.
     let generation: UInt32
     /// Nil for a plaintext backend.
-    let tls: SecuredConnection?
+    let tls: TLSConnectionState?
     /// The SNI host that this connection is dedicated to, or nil if it serves all.
     let host: String?
     /// The underlying transport; nil before connecting and after closing.
     private(set) var connection: Connection?
     /// The state of connecting; nil once the connection is established, and for a stream of HTTP/2.
-    var opening: Opening?
+    var opening: ConnectAttempt?
     /// The exchange using this connection; nil while it is idle or abandoned.
     var exchange: Exchange?
     /// The PROXY header, which dedicates the connection to one client; nil in pools without `send_proxy`.
-    var announcement: ProxyAnnouncement?
+    var announcement: OutboundProxyHeader?
     /// Set if connection-based authentication has pinned the connection to a client.
-    var login: ClientLogin?
+    var login: PinnedConnections?
     /// Whether the connection came from the idle pool, and so may be stale.
     var isReused = false
     /// Whether this is a single-use HTTP/2 stream.
@@ -48,11 +48,11 @@ final class UpstreamHandler: TimedObject, @unchecked Sendable {
     /// Whether the connection stays writable after the backend's half-close, as in a tunnel.
     private var allowsHalfClosure = false
     /// Drains a discarded response.
-    private var unwanted: UnwantedAnswer?
+    private var unwanted: ResponseDrainer?
     /// A more precise error than the close reports, if any.
     var lastError: (any Error)?
 
-    init(pool: LoopPool, backend: LoopBackend, tls: SecuredConnection? = nil, host: String? = nil) {
+    init(pool: LoopPool, backend: LoopBackend, tls: TLSConnectionState? = nil, host: String? = nil) {
         self.pool = pool
         self.backend = backend
         self.generation = backend.generation
@@ -93,7 +93,7 @@ final class UpstreamHandler: TimedObject, @unchecked Sendable {
     /// Drains a discarded response, holding the lease until that is done.
     ///
     /// A nil `drainer` closes the connection. `rest` is the part of the body already received.
-    func leave(_ answer: UnwantedAnswer?, rest: ByteBuffer, _ lease: consuming Lease, now: UInt64) {
+    func leave(_ answer: ResponseDrainer?, rest: ByteBuffer, _ lease: consuming Lease, now: UInt64) {
         self.exchange = nil
         self.lease = consume lease
         self.endedAt = now
@@ -104,7 +104,7 @@ final class UpstreamHandler: TimedObject, @unchecked Sendable {
         }
         guard !answer.isComplete else { return }
         self.unwanted = answer
-        self.pool.worker.timers.set(self, now: now, after: UnwantedAnswer.time)
+        self.pool.worker.timers.set(self, now: now, after: ResponseDrainer.time)
     }
 
     /// Returns the connection to the pool, first reading any data that may follow the response.
@@ -196,7 +196,7 @@ final class UpstreamHandler: TimedObject, @unchecked Sendable {
     }
 }
 
-extension UpstreamHandler: ConnectionUser {
+extension UpstreamHandler: ConnectionDelegate {
     func connected() {
         self.accepted()
         self.readOn()

@@ -3,8 +3,8 @@ import Base
 import HTTPWire
 
 /// The compiled `response_rules`, applied in order to matching responses.
-package final class AnswerChanges: Sendable {
-    private struct AnswerCondition: Sendable {
+package final class CompiledResponseRules: Sendable {
+    private struct HeaderCondition: Sendable {
         let name: String
         let value: Route.Value
         /// The compiled regex, if the condition uses one.
@@ -18,7 +18,7 @@ package final class AnswerChanges: Sendable {
         }
 
         /// Whether any header with this name satisfies the condition.
-        func holds(for fields: [AnswerField], _ budget: ScanBudget) -> Bool {
+        func holds(for fields: [Header], _ budget: MatchBudget) -> Bool {
             let values = fields.filter { $0.isNamed(self.name) }.map(\.value)
             return switch self.value {
             case .exact(let text): values.contains { $0.elementsEqual(text.utf8) }
@@ -38,7 +38,7 @@ package final class AnswerChanges: Sendable {
         let parts: [Template.Part]
 
         /// Returns the replaced value, or nil if the regex does not match.
-        func value(for value: [UInt8], _ budget: ScanBudget) -> [UInt8]? {
+        func value(for value: [UInt8], _ budget: MatchBudget) -> [UInt8]? {
             guard value.withUnsafeBytes({ self.expression.matches($0, within: budget) }) == true else { return nil }
             let groups = self.expression.groups(value)
             return self.parts.flatMap { part -> [UInt8] in
@@ -55,14 +55,14 @@ package final class AnswerChanges: Sendable {
 
     private struct CompiledRule: Sendable {
         let statuses: [ClosedRange<Int>]
-        let conditions: [AnswerCondition]
+        let conditions: [HeaderCondition]
         let headers: Route.HeaderChanges
         let replacements: [Replacement]
-        let expiry: Answers.ResponseRule.Expiry?
+        let expiry: ResponseSettings.ResponseRule.Expiry?
         let status: Int?
     }
 
-    private struct AnswerField {
+    private struct Header {
         let name: [UInt8]
         var value: [UInt8]
 
@@ -79,12 +79,12 @@ package final class AnswerChanges: Sendable {
     private let rules: [CompiledRule]
 
     /// Returns nil if there are no rules.
-    init?(_ rules: [Answers.ResponseRule]) {
+    init?(_ rules: [ResponseSettings.ResponseRule]) {
         guard !rules.isEmpty else { return nil }
         self.rules = rules.map { rule in
             CompiledRule(
                 statuses: rule.statuses,
-                conditions: rule.fields.map { AnswerCondition($0) },
+                conditions: rule.fields.map { HeaderCondition($0) },
                 headers: rule.headers,
                 replacements: rule.replacements.compactMap { replacement in
                     // Validation guarantees that the regex compiles.
@@ -110,8 +110,8 @@ package final class AnswerChanges: Sendable {
     ///   - now: The Unix time in seconds.
     ///   - budget: The work limit for matching headers.
     /// - Returns: The new head, or nil if no rule matches. The body is unaffected.
-    package func head(_ head: UnsafeRawBufferPointer, status: Int, now: Int, _ budget: ScanBudget) -> [UInt8]? {
-        var fields = FieldLines(head).map { AnswerField(name: Array($0.name), value: Array($0.value)) }
+    package func head(_ head: UnsafeRawBufferPointer, status: Int, now: Int, _ budget: MatchBudget) -> [UInt8]? {
+        var fields = HeaderLines(head).map { Header(name: Array($0.name), value: Array($0.value)) }
         var present = status
         var isChanged = false
         for rule in self.rules {
@@ -127,12 +127,12 @@ package final class AnswerChanges: Sendable {
             if let new = rule.status, ![204, 304].contains(present) { present = new }
         }
         guard isChanged else { return nil }
-        var output = Array("HTTP/1.1 \(present) \(StatusPhrase.of(present))\r\n".utf8)
+        var output = Array("HTTP/1.1 \(present) \(ReasonPhrase.of(present))\r\n".utf8)
         for field in fields { output += field.name + [0x3A, 0x20] + field.value + [0x0D, 0x0A] }
         return output + [0x0D, 0x0A]
     }
 
-    private static func change(_ fields: inout [AnswerField], by rule: CompiledRule, _ budget: ScanBudget) {
+    private static func change(_ fields: inout [Header], by rule: CompiledRule, _ budget: MatchBudget) {
         for replacement in rule.replacements {
             for index in fields.indices where fields[index].isNamed(replacement.name) {
                 if let value = replacement.value(for: fields[index].value, budget) { fields[index].value = value }
@@ -141,11 +141,11 @@ package final class AnswerChanges: Sendable {
         let dropped = rule.headers.remove + rule.headers.set.map { $0.name.lowercased() }
         fields.removeAll { field in dropped.contains { field.isNamed($0) } }
         fields += (rule.headers.set + rule.headers.add).map {
-            AnswerField(name: Array($0.name.utf8), value: Array($0.value.utf8))
+            Header(name: Array($0.name.utf8), value: Array($0.value.utf8))
         }
     }
 
-    private static func set(_ expiry: Answers.ResponseRule.Expiry, in fields: inout [AnswerField], now: Int) {
+    private static func set(_ expiry: ResponseSettings.ResponseRule.Expiry, in fields: inout [Header], now: Int) {
         let (date, control) =
             switch expiry {
             case .after(let time): (now + Int(time.components.seconds), "max-age=\(time.components.seconds)")
@@ -153,7 +153,7 @@ package final class AnswerChanges: Sendable {
             case .never: (2_145_916_555, "max-age=315360000")
             }
         fields.removeAll { $0.isNamed("expires") || $0.isNamed("cache-control") }
-        fields.append(AnswerField(name: Array("Expires".utf8), value: Array(WallClock.httpDate(date).utf8)))
-        fields.append(AnswerField(name: Array("Cache-Control".utf8), value: Array(control.utf8)))
+        fields.append(Header(name: Array("Expires".utf8), value: Array(WallClock.httpDate(date).utf8)))
+        fields.append(Header(name: Array("Cache-Control".utf8), value: Array(control.utf8)))
     }
 }

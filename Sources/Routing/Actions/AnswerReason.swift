@@ -3,7 +3,7 @@ package import HTTPWire
 /// The reason the proxy generates a response itself or aborts a request.
 ///
 /// Each reason has a status and an error type (RFC 9209 section 2.3), reported in `Proxy-Status` and the access log.
-package enum AnswerReason: UInt8, CaseIterable, Sendable {
+package enum LocalResponseReason: UInt8, CaseIterable, Sendable {
     // Caused by the client.
     case malformedRequest
     case malformedBody
@@ -234,9 +234,9 @@ package enum AnswerReason: UInt8, CaseIterable, Sendable {
     }
 }
 
-extension AnswerReason {
+extension LocalResponseReason {
     /// Maps a request parse error to a reason.
-    package init(_ error: HeadError) {
+    package init(_ error: HeadParseError) {
         switch error.status {
         case 414: self = .targetTooLong
         case 431: self = .headTooLarge

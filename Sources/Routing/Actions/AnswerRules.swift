@@ -4,7 +4,7 @@ package import HTTPWire
 /// The compiled response settings of a listener or route.
 ///
 /// Not created if neither has any.
-package final class AnswerRules: Sendable {
+package final class ResponsePolicy: Sendable {
     /// The custom error pages, if any.
     package let pages: ErrorPages?
     /// The backend statuses whose responses are replaced with a local error response.
@@ -16,9 +16,9 @@ package final class AnswerRules: Sendable {
     /// The configured compression level.
     package let compressionLevel: Int
     /// The rewrite for URLs in responses; nil for the default behavior.
-    package let backward: BackwardRewrite?
+    package let backward: ResponseURLRewrite?
     /// The compiled `response_rules`, if any.
-    package let changes: AnswerChanges?
+    package let changes: CompiledResponseRules?
 
     /// Compiles the settings of a listener or route; nil if there are none.
     ///
@@ -27,15 +27,15 @@ package final class AnswerRules: Sendable {
     ///   - route: The route; nil for the listener itself.
     ///   - pageCache: Loads error page files.
     /// - Throws: ``PageFault`` if a file cannot be used.
-    package init?(_ answers: Answers, for route: Route? = nil, shelf: PageShelf) throws(PageFault) {
+    package init?(_ answers: ResponseSettings, for route: Route? = nil, shelf: ErrorPageCache) throws(ErrorPageLoadError) {
         self.pages = try ErrorPages(answers.pages, shelf: shelf)
         self.intercepted = answers.intercepted ?? []
         self.sparesPrograms = !answers.interceptsPrograms
         let compression = answers.compression.flatMap { $0.isOn ? $0 : nil }
         self.compression = compression.map { CompressionRules($0) }
         self.compressionLevel = compression?.level ?? 1
-        self.backward = BackwardRewrite(answers.rewriteBack ?? .defaults, for: route)
-        self.changes = AnswerChanges(answers.rules ?? [])
+        self.backward = ResponseURLRewrite(answers.rewriteBack ?? .defaults, for: route)
+        self.changes = CompiledResponseRules(answers.rules ?? [])
         if self.pages == nil, self.intercepted.isEmpty, self.compression == nil, self.backward == nil,
             self.changes == nil
         {
@@ -48,7 +48,7 @@ package final class AnswerRules: Sendable {
 }
 
 extension CompressionRules {
-    fileprivate init(_ compression: Answers.Compression) {
+    fileprivate init(_ compression: ResponseSettings.Compression) {
         let codings = compression.encodings.map { encoding -> ContentCoding in
             switch encoding {
             case .gzip: .gzip
@@ -59,9 +59,9 @@ extension CompressionRules {
     }
 }
 
-extension BackwardRewrite {
+extension ResponseURLRewrite {
     /// Creates the inverse of a route's rewrite; nil if it would change no response.
-    fileprivate init?(_ back: Answers.RewriteBack, for route: Route?) {
+    fileprivate init?(_ back: ResponseSettings.ReverseRewrite, for route: Route?) {
         let scope: Scope =
             switch back.scope {
             case .nothing: .nothing

@@ -3,7 +3,7 @@ package import ApusConfiguration
 /// Compiles route templates and settings once for all routes that differ only in hosts, path and pool.
 ///
 /// The thousands of routes that a source may generate typically share a few variants.
-package struct PreparedRoutes {
+package struct RouteSettingsCache {
     typealias Prepared = (templates: RouteTemplates?, settings: RouteSettings)
 
     /// The properties in which routes most often differ.
@@ -14,14 +14,14 @@ package struct PreparedRoutes {
     }
 
     /// The listener's response settings.
-    private let answers: Answers
-    private let shelf: PageShelf
+    private let answers: ResponseSettings
+    private let shelf: ErrorPageCache
     /// The last route with each key.
     private var known: [Key: (route: Route, prepared: Prepared)] = [:]
 
-    package init(answers: Answers, shelf: PageShelf) { (self.answers, self.shelf) = (answers, shelf) }
+    package init(answers: ResponseSettings, shelf: ErrorPageCache) { (self.answers, self.shelf) = (answers, shelf) }
 
-    mutating func prepare(_ route: Route) throws(PageFault) -> Prepared {
+    mutating func prepare(_ route: Route) throws(ErrorPageLoadError) -> Prepared {
         var route = route
         let path = route.match.path
         (route.match.hosts, route.match.path, route.countedAs) = ([], nil, nil)
@@ -34,10 +34,10 @@ package struct PreparedRoutes {
         return try self.lookUp(route)
     }
 
-    private mutating func lookUp(_ route: Route) throws(PageFault) -> Prepared {
+    private mutating func lookUp(_ route: Route) throws(ErrorPageLoadError) -> Prepared {
         let key = Key(path: route.match.path, options: route.options.identity)
         if let known = self.known[key], known.route == route { return known.prepared }
-        let rules = try AnswerRules(route.answers.over(self.answers), for: route, shelf: self.shelf)
+        let rules = try ResponsePolicy(route.answers.over(self.answers), for: route, shelf: self.shelf)
         let prepared = (RouteTemplates(route), RouteSettings(route, answers: rules))
         self.known[key] = (route, prepared)
         return prepared

@@ -8,7 +8,7 @@ struct QueryRewrite: Sendable {
         /// Nil if the string contains no variables.
         let template: CompiledTemplate?
 
-        init(_ text: String, for place: TemplatePlace) {
+        init(_ text: String, for place: EscapingContext) {
             self.plain = Array(text.utf8)
             self.template = CompiledTemplate(text, for: place)
         }
@@ -33,7 +33,7 @@ struct QueryRewrite: Sendable {
         case .whole(let text): self.form = .whole(Text(text, for: .query))
         case .parameters(let set, let removed):
             self.form = .parameters(
-                set: set.map { (QueryText.encoded(Array($0.name.utf8)), Text($0.value, for: .text)) },
+                set: set.map { (QueryEncoding.encoded(Array($0.name.utf8)), Text($0.value, for: .text)) },
                 dropped: Set((set.map(\.name) + removed).map { Array($0.utf8) })
             )
         }
@@ -61,18 +61,18 @@ struct QueryRewrite: Sendable {
             var query = QueryPairs(request.parser.request.query.slice(of: request.bytes)).text(without: dropped)
             for (name, value) in set {
                 if !query.isEmpty { query.append(and) }
-                query += name + [UInt8(ascii: "=")] + QueryText.encoded(value.bytes(values))
+                query += name + [UInt8(ascii: "=")] + QueryEncoding.encoded(value.bytes(values))
             }
             return query
         }
     }
 }
 
-extension QueryText {
+extension QueryEncoding {
     /// Percent-encodes a query parameter name or value.
     fileprivate static func encoded(_ text: [UInt8]) -> [UInt8] {
         var query: [UInt8] = []
-        TemplatePlace.query.write(text, .text, to: &query)
+        EscapingContext.query.write(text, .text, to: &query)
         return query
     }
 }

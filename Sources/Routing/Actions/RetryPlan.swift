@@ -1,7 +1,7 @@
 package import ApusConfiguration
 
 /// The compiled retry settings of a pool or route.
-package final class RetryPlan: Sendable {
+package final class RetryPolicy: Sendable {
     /// The rules for the state machine.
     package let rules: RetryRules
     /// Nanoseconds to wait for a response to start when another attempt is possible; nil for no limit.
@@ -11,10 +11,10 @@ package final class RetryPlan: Sendable {
     /// Nanoseconds that a request waits for a backend to come back when none can be reached.
     package let wait: UInt64
     /// The default for `backendWait`.
-    package static let usualWait = Retries.defaults.wait.nanoseconds
+    package static let usualWait = RetrySettings.defaults.wait.nanoseconds
     private let statuses: [Int]
 
-    package init(_ retries: Retries) {
+    package init(_ retries: RetrySettings) {
         var rules = RetryRules()
         rules.attemptsMax = retries.attempts
         rules.onConnectFailure = retries.onConnectFailure

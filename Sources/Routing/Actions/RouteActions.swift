@@ -9,16 +9,16 @@ package final class RouteActions: Sendable {
     package enum Target: Sendable {
         case pool(Int)
         case split(WeightedSplit)
-        case named(NamedPool)
-        case redirect(RedirectAnswer)
-        case respond(PreparedAnswer)
+        case named(DynamicPoolSelector)
+        case redirect(RedirectResponse)
+        case respond(PreparedResponse)
     }
 
-    package let place: RoutePlace
+    package let place: RouteLocation
     /// The destination of requests that are not served from static files.
     package let target: Target
     /// The static file directory, if any.
-    package let files: ServedFolder?
+    package let files: StaticFileServer?
     /// Whether there is no fallback target for missing files.
     package let hasOnlyFiles: Bool
     /// The request mirroring settings, if any.
@@ -32,21 +32,21 @@ package final class RouteActions: Sendable {
     /// Whether something other than the listener's routes makes decisions based on the path.
     let hasPathJudge: Bool
 
-    init(_ route: Route, at place: RoutePlace, limiters: RateLimiterMaker?, prepared: PreparedRoutes.Prepared) {
+    init(_ route: Route, at place: RouteLocation, limiters: LimiterFactory?, prepared: RouteSettingsCache.Prepared) {
         self.place = place
         self.hasPathJudge = route.hasPathJudge
         let name = route.countedAs ?? "\(place.index)"
         self.limits = limiters?.limits(route.rateLimit, route.clientLimit, bans: route.bans, route: name) ?? []
-        self.files = route.files.map { ServedFolder($0) }
+        self.files = route.files.map { StaticFileServer($0) }
         self.hasOnlyFiles = route.hasOnlyFiles
         self.target =
             switch route.target {
             case .respond where self.hasOnlyFiles: .respond(.missingFile)
             case .pool(let pool): .pool(pool)
             case .split(let shares, let key): .split(WeightedSplit(shares, key: key))
-            case .named(let text, let pools): .named(NamedPool(text, pools: pools))
-            case .redirect(let redirect): .redirect(RedirectAnswer(redirect, match: route.match))
-            case .respond(let answer): .respond(PreparedAnswer(answer))
+            case .named(let text, let pools): .named(DynamicPoolSelector(text, pools: pools))
+            case .redirect(let redirect): .redirect(RedirectResponse(redirect, match: route.match))
+            case .respond(let answer): .respond(PreparedResponse(answer))
             }
         self.mirror = route.mirror
         (self.templates, self.settings) = prepared

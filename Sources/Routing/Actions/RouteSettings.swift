@@ -8,7 +8,7 @@ package final class RouteSettings: Sendable {
     /// The changes to the forwarded request, if any.
     package let requestChanges: RequestChanges?
     /// The edits to response headers, if any.
-    package let responseChanges: HeadChanges?
+    package let responseChanges: HeaderEdits?
     /// Overrides the pool's response timeout, in nanoseconds.
     package let responseTimeout: UInt64?
     /// Overrides the idle timeout, in nanoseconds.
@@ -20,15 +20,15 @@ package final class RouteSettings: Sendable {
     /// Overrides the listener's request body size limit, in bytes.
     package let bodySizeMax: UInt64?
     /// Overrides the pool's retry settings.
-    package let retries: RetryPlan?
+    package let retries: RetryPolicy?
     /// Overrides the listener's allowed upgrade protocols.
     package let upgrades: UpgradeProtocols?
     /// The response policy of the route, or else of its listener, if any.
-    package let answers: AnswerRules?
+    package let answers: ResponsePolicy?
 
-    init(_ route: Route, answers: AnswerRules?) {
+    init(_ route: Route, answers: ResponsePolicy?) {
         self.answers = answers
-        let fields = HeadChanges(route.requestHeaders)
+        let fields = HeaderEdits(route.requestHeaders)
         let path = route.rewrite.path.map { PathRewrite($0, match: route.match) }
         let changesRequest = fields != nil || path != nil || route.rewrite.host != nil
         self.requestChanges =
@@ -39,7 +39,7 @@ package final class RouteSettings: Sendable {
                 path: path,
                 prefix: route.strippedPrefix
             ) : nil
-        self.responseChanges = HeadChanges(route.responseHeaders)
+        self.responseChanges = HeaderEdits(route.responseHeaders)
         self.responseTimeout = route.timeouts.response?.nanoseconds
         self.idleTimeout = route.timeouts.idle?.nanoseconds
         self.bodyTimeout = route.timeouts.body?.nanoseconds
@@ -51,7 +51,7 @@ package final class RouteSettings: Sendable {
             case .unlimited: .max
             case .bytes(let size): UInt64(size)
             }
-        self.retries = route.retries.map { RetryPlan($0) }
+        self.retries = route.retries.map { RetryPolicy($0) }
     }
 }
 
@@ -68,7 +68,7 @@ extension Route {
     }
 }
 
-extension HeadChanges {
+extension HeaderEdits {
     /// Compiles configured header changes; nil if there are none.
     convenience init?(_ changes: Route.HeaderChanges) {
         guard !changes.isEmpty else { return nil }

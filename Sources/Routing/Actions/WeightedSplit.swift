@@ -3,24 +3,24 @@ package import ApusConfiguration
 /// Splits requests between pools in proportion to their weights.
 package struct WeightedSplit: Sendable {
     /// The shares with a positive weight.
-    private let shares: [Route.Share]
+    private let shares: [Route.WeightedTarget]
     /// The cumulative weight at each share.
     private let bounds: [UInt64]
     /// The request attribute hashed to choose a pool; ``HashSource/none`` chooses at random.
-    package let key: HashSource
+    package let key: HashKeySource
 
-    init(_ shares: [Route.Share], key: Pool.HashKey?) {
+    init(_ shares: [Route.WeightedTarget], key: Pool.HashKey?) {
         self.shares = shares.filter { $0.weight > 0 }
         var bounds: [UInt64] = []
         for share in self.shares { bounds.append((bounds.last ?? 0) + UInt64(share.weight)) }
         self.bounds = bounds
-        self.key = key.map(HashSource.init) ?? .none
+        self.key = key.map(HashKeySource.init) ?? .none
     }
 
     /// Maps a uniformly distributed number to a share; nil if all weights are 0.
     ///
     /// Shares occupy adjacent ranges, so a number keeps its pool across weight changes where possible.
-    package func share(for number: UInt64) -> Route.Share? {
+    package func share(for number: UInt64) -> Route.WeightedTarget? {
         guard let total = self.bounds.last else { return nil }
         let point = number.multipliedFullWidth(by: total).high
         return self.shares[self.bounds.firstIndex { point < $0 } ?? 0]

@@ -5,23 +5,23 @@ import HTTPWire
 import Synchronization
 
 /// The most recently loaded contents of an external IP blocklist.
-package final class AddressList: Sendable {
+package final class IPBlocklist: Sendable {
     /// The reason a blocklist could not be loaded.
-    package struct Fault: Error, Equatable {
+    package struct LoadError: Error, Equatable {
         package var text: String
     }
 
-    private typealias Number = (UInt64, UInt64)
+    private typealias AddressBits = (UInt64, UInt64)
 
     /// Sorted, disjoint address ranges, and the number of entries they were merged from.
-    private let contents = Mutex<(ranges: [(first: Number, last: Number)], count: Int)>(([], 0))
+    private let contents = Mutex<(ranges: [(first: AddressBits, last: AddressBits)], count: Int)>(([], 0))
 
     package init() {}
 
     package var count: Int { self.contents.withLock { $0.count } }
 
     package func contains(_ address: IPAddress) -> Bool {
-        let number: Number = (address.high, address.low)
+        let number: AddressBits = (address.high, address.low)
         return self.contents.withLock { contents in
             let index = contents.ranges.partitionPoint { $0.last >= number }
             return index < contents.ranges.count && contents.ranges[index].first <= number
@@ -31,15 +31,15 @@ package final class AddressList: Sendable {
     /// Replaces the entries with those parsed from `bytes`.
     ///
     /// Keeps the old ones if it throws.
-    package func read(_ bytes: [UInt8]) throws(Fault) {
+    package func read(_ bytes: [UInt8]) throws(LoadError) {
         // Ignore networks that cover all of IPv4 or all addresses; they are always a mistake.
         let networks = try Self.networks(in: bytes).filter {
             !($0.address.high == 0 && $0.prefix <= 96 && $0.last.low >= IPAddress(v4: .max).low)
         }
-        let all: [(first: Number, last: Number)] = networks.map {
+        let all: [(first: AddressBits, last: AddressBits)] = networks.map {
             (($0.address.high, $0.address.low), ($0.last.high, $0.last.low))
         }
-        var ranges: [(first: Number, last: Number)] = []
+        var ranges: [(first: AddressBits, last: AddressBits)] = []
         for range in all.sorted(by: { $0.first < $1.first }) {
             if let last = ranges.last?.last, range.first <= last {
                 if last < range.last { ranges[ranges.count - 1].last = range.last }
@@ -53,22 +53,22 @@ package final class AddressList: Sendable {
     /// Loads the list from a file.
     ///
     /// Blocks.
-    package func read(file path: String) throws(Fault) {
+    package func read(file path: String) throws(LoadError) {
         let bytes: [UInt8]
-        do throws(FileFailure) {
-            bytes = try NamedFile(path: path, sizeMax: BanList.sizeMax, isRegular: true).bytes
+        do throws(FileReadError) {
+            bytes = try FileContents(path: path, sizeMax: BanList.sizeMax, isRegular: true).bytes
         } catch {
-            throw Fault(text: "cannot be read: \(error.text)")
+            throw LoadError(text: "cannot be read: \(error.text)")
         }
         guard bytes.count <= BanList.sizeMax else {
-            throw Fault(text: "is larger than \(BanList.sizeMax >> 20) MiB; split it")
+            throw LoadError(text: "is larger than \(BanList.sizeMax >> 20) MiB; split it")
         }
         try self.read(bytes)
     }
 
     package static func problems(ofFile path: String) -> [FileProblem] {
         do throws(Fault) {
-            try AddressList().read(file: path)
+            try IPBlocklist().read(file: path)
             return []
         } catch {
             return [FileProblem("\(path): \(error.text)")]
@@ -78,10 +78,10 @@ package final class AddressList: Sendable {
     // MARK: Formats
 
     /// Parses one address per line, CrowdSec's CSV or JSON, or Spamhaus's JSON lines.
-    private static func networks(in bytes: [UInt8]) throws(Fault) -> [IPNetwork] {
-        let text = Document.text(of: bytes).trimmingPrefix("\u{FEFF}")
+    private static func networks(in bytes: [UInt8]) throws(LoadError) -> [IPNetwork] {
+        let text = YAMLDocument.text(of: bytes).trimmingPrefix("\u{FEFF}")
         if let first = text.first(where: { !$0.isWhitespace }), "[{n".contains(first), JSONLimits.allow(text.utf8),
-            let whole = try? JSONDecoder().decode(ListedValue?.self, from: Data(text.utf8)) ?? ListedValue()
+            let whole = try? JSONDecoder().decode(BlocklistJSONValue?.self, from: Data(text.utf8)) ?? BlocklistJSONValue()
         {
             return whole.texts.compactMap { IPNetwork($0) }
         }
@@ -91,7 +91,7 @@ package final class AddressList: Sendable {
                 .split { $0 <= 32 || $0 == UInt8(ascii: ",") }.map { Substring($0) }
             guard let first = words.first, first != "id" else { continue }
             if first.hasPrefix("{"), JSONLimits.allow(line),
-                let value = try? JSONDecoder().decode(ListedValue.self, from: Data(line))
+                let value = try? JSONDecoder().decode(BlocklistJSONValue.self, from: Data(line))
             {
                 networks += value.texts.compactMap { IPNetwork($0) }
             } else if let network = IPNetwork(first) ?? words.lazy.compactMap(self.scoped).first {
@@ -102,7 +102,7 @@ package final class AddressList: Sendable {
         }
         // Do not mistake an error page for an empty list.
         if let line = strange.first, strange.count > networks.count {
-            throw Fault(text: "line \(line) has no address; use one IP address or network per line")
+            throw LoadError(text: "line \(line) has no address; use one IP address or network per line")
         }
         return networks
     }
@@ -114,7 +114,7 @@ package final class AddressList: Sendable {
 }
 
 /// The addresses in a Spamhaus JSON entry, or in CrowdSec's decisions, alerts and streams.
-private struct ListedValue: Decodable {
+private struct BlocklistJSONValue: Decodable {
     var texts: [String] = []
 
     private enum CodingKeys: String, CodingKey { case cidr, value, type, simulated, decisions, new, message }
@@ -122,7 +122,7 @@ private struct ListedValue: Decodable {
     init() {}
 
     init(from decoder: any Decoder) throws {
-        if let all = try? decoder.singleValueContainer().decode([ListedValue].self) {
+        if let all = try? decoder.singleValueContainer().decode([BlocklistJSONValue].self) {
             self.texts = all.flatMap(\.texts)
         } else if let text = try? decoder.singleValueContainer().decode(String.self) {
             self.texts = [text]
@@ -132,7 +132,7 @@ private struct ListedValue: Decodable {
                 throw DecodingError.dataCorrupted(.init(codingPath: [], debugDescription: "not a blocklist entry"))
             }
             for key in [CodingKeys.decisions, .new] {
-                self.texts += try object.decodeIfPresent(ListedValue.self, forKey: key)?.texts ?? []
+                self.texts += try object.decodeIfPresent(BlocklistJSONValue.self, forKey: key)?.texts ?? []
             }
             // Skip CrowdSec's captcha and simulated decisions.
             let isBan = try object.decodeIfPresent(String.self, forKey: .type).map { $0.lowercased() == "ban" } ?? true

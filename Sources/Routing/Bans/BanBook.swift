@@ -8,7 +8,7 @@ import Synchronization
 /// A node's bans and offense counts, shared by all event loops and kept across reloads.
 ///
 /// Times are Unix milliseconds. An entry's number is a rate limit in requests per minute, or 0 for a full ban.
-package final class BanBook: Sendable {
+package final class BanTable: Sendable {
     /// How long an expired ban still lengthens the next one.
     private static let memory: UInt64 = 86_400_000
 
@@ -18,8 +18,8 @@ package final class BanBook: Sendable {
     package let networks = SharedTable(entries: 16_384, bytes: 8 << 20, seed: .random(in: 1 ... .max))
     private let lengths = Mutex<(changes: UInt64, all: [Int])>((0, []))
     private let offenses = Mutex(OffenseCounts())
-    private let lists = Mutex<[String: AddressList]>([:])
-    private let made = Mutex<(count: Int, untold: [KeyedEntry])>((0, []))
+    private let lists = Mutex<[String: IPBlocklist]>([:])
+    private let made = Mutex<(count: Int, untold: [SharedTableRecord])>((0, []))
     private let node: String
 
     package init(node: String) { self.node = node }
@@ -32,21 +32,21 @@ package final class BanBook: Sendable {
     }
 
     /// The subject's active entry, if any.
-    package func entry(of subject: BanSubject, now: @autoclosure () -> UInt64) -> SharedEntry? {
+    package func entry(of subject: BanSubject, now: @autoclosure () -> UInt64) -> SharedTableEntry? {
         self.table(of: subject)[subject.key].flatMap { $0.end > now() ? $0 : nil }
     }
 
     /// The active entry for an address.
     ///
     /// A ban takes precedence over a limit, and a client entry over a network entry.
-    package func record(for address: IPAddress, now: @autoclosure () -> UInt64) -> KeyedEntry? {
+    package func record(for address: IPAddress, now: @autoclosure () -> UInt64) -> SharedTableRecord? {
         let client = BanSubject(client: address)
-        var found = self.entry(of: client, now: now()).map { KeyedEntry(client.key, $0) }
+        var found = self.entry(of: client, now: now()).map { SharedTableRecord(client.key, $0) }
         guard self.networks.changes != 0 else { return found }
         for length in self.networkLengths where found?.entry.number != 0 && (length > 96 || !address.isIPv4) {
             let network = BanSubject.network(IPNetwork(address, prefix: length - (address.isIPv4 ? 96 : 0)))
             guard let entry = self.entry(of: network, now: now()), found == nil || entry.number == 0 else { continue }
-            found = KeyedEntry(network.key, entry)
+            found = SharedTableRecord(network.key, entry)
         }
         return found
     }
@@ -63,9 +63,9 @@ package final class BanBook: Sendable {
     }
 
     /// The blocklist for a source, which is empty until first loaded.
-    package func list(_ source: BanList) -> AddressList {
+    package func list(_ source: BanList) -> IPBlocklist {
         self.lists.withLock { lists in
-            let list = lists[source.place] ?? AddressList()
+            let list = lists[source.place] ?? IPBlocklist()
             lists[source.place] = list
             return list
         }
@@ -77,34 +77,34 @@ package final class BanBook: Sendable {
     ///
     /// An `end` that is not in the future lifts the ban.
     package func set(_ subject: BanSubject, until end: UInt64, limit: Int = 0, reason: String, now: UInt64)
-        -> KeyedEntry?
+        -> SharedTableRecord?
     {
         let entry = self.table(of: subject).change(subject.key) { present in
             // Outlive the old entry, so that a returning member cannot resurrect it.
-            var entry = SharedEntry(time: now, end: end, expiry: max(end, present?.expiry ?? 0))
+            var entry = SharedTableEntry(time: now, end: end, expiry: max(end, present?.expiry ?? 0))
             (entry.number, entry.isPrecious) = (UInt32(clamping: limit), true)
-            entry.content = Packer.bytes(BanFacts(level: 0, reason: reason, origin: self.node))
+            entry.content = Packer.bytes(BanInfo(level: 0, reason: reason, origin: self.node))
             return entry
         }
-        return entry.map { KeyedEntry(subject.key, $0) }
+        return entry.map { SharedTableRecord(subject.key, $0) }
     }
 
     // MARK: Rules
 
     /// Counts an offense at this node.
-    func count(_ subject: BanSubject, by rule: CountingRule, now: UInt64) {
-        var one = Offenses()
+    func count(_ subject: BanSubject, by rule: CompiledBanRule, now: UInt64) {
+        var one = OffenseReport()
         (one.rule, one.subject, one.count, one.window) = (rule.id, subject.key, 1, rule.window)
         self.add(one, by: rule, now: now)
         self.clients.announce()
     }
 
     /// Counts offenses reported by another node.
-    package func receive(_ offenses: [Offenses], now: UInt64) {
+    package func receive(_ offenses: [OffenseReport], now: UInt64) {
         for some in offenses { self.add(some, by: nil, now: now) }
     }
 
-    private func add(_ offenses: Offenses, by own: CountingRule?, now: UInt64) {
+    private func add(_ offenses: OffenseReport, by own: CompiledBanRule?, now: UInt64) {
         let former = self.clients[offenses.subject]
         // A rate-limited client that keeps offending can still be banned.
         let since = former?.number == 0 ? former?.end ?? 0 : 0
@@ -114,24 +114,24 @@ package final class BanBook: Sendable {
         }
         let entry = self.clients.change(offenses.subject) { present in
             if let present, present.end > now, present.number == 0 { return nil }
-            let level = min(32, present.map { $0.expiry > now ? BanFacts($0).level : 0 } ?? 0) + 1
+            let level = min(32, present.map { $0.expiry > now ? BanInfo($0).level : 0 } ?? 0) + 1
             let end = now + rule.duration(level: level)
-            var entry = SharedEntry(time: now, end: end, expiry: end + Self.memory)
-            entry.content = Packer.bytes(BanFacts(level: level, reason: rule.reason, origin: self.node))
+            var entry = SharedTableEntry(time: now, end: end, expiry: end + Self.memory)
+            entry.content = Packer.bytes(BanInfo(level: level, reason: rule.reason, origin: self.node))
             return entry
         }
         guard let entry else { return }
         self.made.withLock { made in
             made.count += 1
-            if made.untold.count < 10 { made.untold.append(KeyedEntry(offenses.subject, entry)) }
+            if made.untold.count < 10 { made.untold.append(SharedTableRecord(offenses.subject, entry)) }
         }
     }
 
     /// Removes and returns the local offenses not yet reported to other members.
-    package func takeUntoldOffenses() -> [Offenses] { self.offenses.withLock { $0.takeUntold() } }
+    package func takeUntoldOffenses() -> [OffenseReport] { self.offenses.withLock { $0.takeUntold() } }
 
     /// The first ten bans created by rules on this node since the last call, for logging.
-    package func takeNewBans() -> [KeyedEntry] {
+    package func takeNewBans() -> [SharedTableRecord] {
         self.made.withLock { made in
             defer { made.untold = [] }
             return made.untold

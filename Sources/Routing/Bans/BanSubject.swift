@@ -33,7 +33,7 @@ package enum BanSubject: Sendable, Hashable {
         }
     }
 
-    package init(_ key: SharedKey) {
+    package init(_ key: SharedTableKey) {
         let address = IPAddress(high: key.high, low: key.low)
         switch key.kind {
         case Self.keyKind: self = .key(key.low)
@@ -49,18 +49,18 @@ package enum BanSubject: Sendable, Hashable {
         }
     }
 
-    package var key: SharedKey {
+    package var key: SharedTableKey {
         switch self {
-        case .key(let hash): return SharedKey(high: 0, low: hash, kind: Self.keyKind)
+        case .key(let hash): return SharedTableKey(high: 0, low: hash, kind: Self.keyKind)
         case .network(let network):
             let kind = self == Self(client: network.address) ? Self.clientKind : UInt8(network.prefix)
-            return SharedKey(high: network.address.high, low: network.address.low, kind: kind)
+            return SharedTableKey(high: network.address.high, low: network.address.low, kind: kind)
         }
     }
 }
 
 /// The details of a ban shown to operators, stored as its entry's content.
-package struct BanFacts: Packable, Sendable, Equatable {
+package struct BanInfo: Packable, Sendable, Equatable {
     /// The escalation level, counting consecutive rule bans from 1; 0 for a manual ban.
     package var level = 0
     package var reason = ""
@@ -73,7 +73,7 @@ package struct BanFacts: Packable, Sendable, Equatable {
         (self.level, self.reason, self.origin) = (level, reason, origin)
     }
 
-    package init(_ entry: SharedEntry) { self = Packer.value(Self.self, in: entry.content) ?? Self() }
+    package init(_ entry: SharedTableEntry) { self = Packer.value(Self.self, in: entry.content) ?? Self() }
 
     package mutating func pack(_ packer: inout Packer) {
         packer.number(&level)

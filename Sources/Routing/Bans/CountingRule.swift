@@ -4,7 +4,7 @@ package import Base
 import HTTPWire
 
 /// A compiled `ban` rule.
-package final class CountingRule: Sendable {
+package final class CompiledBanRule: Sendable {
     /// An identifier that is equal on all nodes with the same configuration.
     let id: UInt64
     let count: Int
@@ -15,20 +15,20 @@ package final class CountingRule: Sendable {
     let key: LimitKey
     private let rule: BanRule
     /// The source of the client key; nil uses the IP address.
-    private let source: HashSource?
+    private let source: HashKeySource?
     private let keySeed: UInt64
     private let paths: [[UInt8]]
     private let exempt: AddressSet
-    fileprivate let book: BanBook
-    private static let site = RequestField("sec-fetch-site")
+    fileprivate let book: BanTable
+    private static let site = RequestHeaderLookup("sec-fetch-site")
 
     /// Compiles a rule.
     ///
     /// `owner` identifies the listener or route and the rule's index in it.
-    init(_ rule: BanRule, owner: String, exempt: AddressSet, book: BanBook) {
+    init(_ rule: BanRule, owner: String, exempt: AddressSet, book: BanTable) {
         (self.rule, self.exempt, self.book) = (rule, exempt, book)
         (self.id, self.count, self.window) = (XXH64.hash(owner), rule.count, rule.window.nanoseconds / 1_000_000)
-        (self.key, self.source) = (LimitKey(rule.key), rule.key.map { HashSource($0) })
+        (self.key, self.source) = (LimitKey(rule.key), rule.key.map { HashKeySource($0) })
         self.keySeed = XXH64.hash(rule.key.map(Self.text) ?? "")
         self.paths = rule.paths.map { path in
             Array(path.utf8).withUnsafeBytes { RequestPath.withCompared($0) { Array($0) } }
@@ -56,20 +56,20 @@ package final class CountingRule: Sendable {
     }
 
     /// The subject that a request would count against; nil if no outcome can count and no key ban can apply.
-    package func suspect(in request: RequestView) -> Suspect? {
+    package func suspect(in request: RequestView) -> BanCandidate? {
         guard !self.exempt.contains(request.client.address) else { return nil }
         let isTrapped = self.isTrap(request)
         if let value = self.source?.ownKey(request) {
-            return Suspect(rule: self, subject: .key(Mixing.combine(self.keySeed, value)), isTrapped: isTrapped)
+            return BanCandidate(rule: self, subject: .key(HashMixer.combine(self.keySeed, value)), isTrapped: isTrapped)
         }
         guard isTrapped || !self.rule.offenses.isEmpty || !self.rule.statuses.isEmpty else { return nil }
-        return request.client.address.map { Suspect(rule: self, subject: BanSubject(client: $0), isTrapped: isTrapped) }
+        return request.client.address.map { BanCandidate(rule: self, subject: BanSubject(client: $0), isTrapped: isTrapped) }
     }
 
     /// The candidate for a request of which only the client address is known.
-    package func suspect(at address: IPAddress?) -> Suspect? {
+    package func suspect(at address: IPAddress?) -> BanCandidate? {
         guard let address, !self.exempt.contains(address) else { return nil }
-        return Suspect(rule: self, subject: BanSubject(client: address), isTrapped: false)
+        return BanCandidate(rule: self, subject: BanSubject(client: address), isTrapped: false)
     }
 
     private func isTrap(_ request: RequestView) -> Bool {
@@ -85,7 +85,7 @@ package final class CountingRule: Sendable {
         return isAsked && !Self.site.contains(in: request) { $0.elementsEqual("cross-site".utf8) }
     }
 
-    fileprivate func counts(_ outcome: Suspect.Outcome) -> Bool {
+    fileprivate func counts(_ outcome: BanCandidate.Outcome) -> Bool {
         let offenses = self.rule.offenses
         if outcome.hasFailedToSignIn, offenses.contains(.failedSignIns) { return true }
         if outcome.isOwn, [400, 403, 413, 414, 429, 431].contains(outcome.status), offenses.contains(.refusals) {
@@ -96,7 +96,7 @@ package final class CountingRule: Sendable {
 }
 
 /// The client of an in-flight request whose outcome may count as an offense.
-package struct Suspect: Sendable {
+package struct BanCandidate: Sendable {
     /// The outcome of the request.
     package struct Outcome {
         var status: Int
@@ -109,7 +109,7 @@ package struct Suspect: Sendable {
         }
     }
 
-    let rule: CountingRule
+    let rule: CompiledBanRule
     let subject: BanSubject
     let isTrapped: Bool
 

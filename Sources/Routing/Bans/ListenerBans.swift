@@ -5,16 +5,16 @@ import Sharing
 
 /// Enforces bans and blocklists for one listener.
 package final class ListenerBans: Sendable {
-    private let book: BanBook
-    private let buckets: BucketTable
+    private let book: BanTable
+    private let buckets: TokenBucketTable
     /// Trusted proxies, PROXY protocol senders, and addresses that any rule excepts.
     private let exempt: AddressSet
-    private let lists: [AddressList]
+    private let lists: [IPBlocklist]
 
     /// Creates the listener's ban state.
     ///
     /// `excepted` lists the addresses that are never banned.
-    package init(_ listener: Listener, excepted: [AddressRange], book: BanBook, buckets: BucketTable) {
+    package init(_ listener: Listener, excepted: [AddressRange], book: BanTable, buckets: TokenBucketTable) {
         (self.book, self.buckets) = (book, buckets)
         self.exempt = AddressSet(listener.trustedProxies + listener.acceptProxy + excepted)
         self.lists = listener.bans.flatMap(\.lists).map { book.list($0) }
@@ -23,7 +23,7 @@ package final class ListenerBans: Sendable {
     /// Compiles the ban rules of the listener or one of its routes into request limits.
     func limits(_ rules: [BanRule], owner: String) -> [RequestLimit] {
         rules.enumerated().filter(\.element.countsAnything).map { place, rule in
-            .ban(CountingRule(rule, owner: "\(owner) \(place)", exempt: self.exempt, book: self.book))
+            .ban(CompiledBanRule(rule, owner: "\(owner) \(place)", exempt: self.exempt, book: self.book))
         }
     }
 
@@ -36,10 +36,10 @@ package final class ListenerBans: Sendable {
     /// The rejection reason and Retry-After seconds for a client's request; nil if it is allowed.
     ///
     /// `now` is in monotonic nanoseconds.
-    package func refusal(of address: IPAddress?, now: UInt64) -> (reason: AnswerReason, retryAfter: Int?)? {
+    package func refusal(of address: IPAddress?, now: UInt64) -> (reason: LocalResponseReason, retryAfter: Int?)? {
         guard let address, let record = self.record(for: address) else { return nil }
         guard record.entry.number > 0 else { return (.banned, nil) }
-        let key = Mixing.combine(Mixing.combine(record.key.high, record.key.low), record.entry.time)
+        let key = HashMixer.combine(HashMixer.combine(record.key.high, record.key.low), record.entry.time)
         let wait = self.buckets.take(from: TokenBucket(perMinute: UInt64(record.entry.number)), key: key, now: now)
         return wait.map { (.rateLimited, Int(clamping: $0 / 1_000_000_000 + 1)) }
     }
@@ -47,10 +47,10 @@ package final class ListenerBans: Sendable {
     /// The entry that applies to an address.
     ///
     /// A blocklist match is returned as a full ban.
-    private func record(for address: IPAddress) -> KeyedEntry? {
+    private func record(for address: IPAddress) -> SharedTableRecord? {
         guard !self.lists.isEmpty || self.book.isUsed else { return nil }
         let isListed = self.lists.contains { $0.contains(address) }
-        let record = isListed ? KeyedEntry() : self.book.record(for: address, now: WallClock.milliseconds)
+        let record = isListed ? SharedTableRecord() : self.book.record(for: address, now: WallClock.milliseconds)
         return record == nil || self.exempt.contains(address) ? nil : record
     }
 }

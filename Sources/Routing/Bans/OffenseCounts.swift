@@ -2,9 +2,9 @@ import Sharing
 package import Statistics
 
 /// One client's offenses against one rule on one node, as reported to other members.
-package struct Offenses: Packable, Sendable, Equatable {
+package struct OffenseReport: Packable, Sendable, Equatable {
     var rule: UInt64 = 0
-    var subject = SharedKey(high: 0, low: 0, kind: 0)
+    var subject = SharedTableKey(high: 0, low: 0, kind: 0)
     var count = 0
     /// How long the offenses count, in milliseconds.
     var window: UInt64 = 0
@@ -25,7 +25,7 @@ package struct Offenses: Packable, Sendable, Equatable {
 struct OffenseCounts {
     struct Key: Hashable {
         var rule: UInt64
-        var subject: SharedKey
+        var subject: SharedTableKey
     }
 
     private struct Record {
@@ -35,7 +35,7 @@ struct OffenseCounts {
         /// Set once the client offends on this node.
         ///
         /// Only such nodes ban it, so that not every node sends the same ban.
-        var rule: CountingRule?
+        var rule: CompiledBanRule?
 
         var sum: Int { self.marks.reduce(0) { $0 + $1.count } }
     }
@@ -46,14 +46,14 @@ struct OffenseCounts {
     private static let grain: UInt64 = 32
 
     private var records: [Key: Record] = [:]
-    private var untold: [Key: Offenses] = [:]
+    private var untold: [Key: OffenseReport] = [:]
 
     var count: Int { self.records.count }
 
     /// Adds offenses and returns the rule if its threshold is reached.
     ///
     /// `rule` is nil for offenses on other nodes. Offenses before `since`, the end of the last ban, are ignored.
-    mutating func add(_ offenses: Offenses, by rule: CountingRule?, since: UInt64, now: UInt64) -> CountingRule? {
+    mutating func add(_ offenses: OffenseReport, by rule: CompiledBanRule?, since: UInt64, now: UInt64) -> CompiledBanRule? {
         let key = Key(rule: offenses.rule, subject: offenses.subject)
         if self.records.count >= Self.limits.clients { self.makeRoom(now: now) }
         var record = self.records.removeValue(forKey: key) ?? Record()
@@ -75,7 +75,7 @@ struct OffenseCounts {
         return nil
     }
 
-    mutating func takeUntold() -> [Offenses] {
+    mutating func takeUntold() -> [OffenseReport] {
         defer { self.untold = [:] }
         return Array(self.untold.values)
     }

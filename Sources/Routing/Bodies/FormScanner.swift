@@ -2,7 +2,7 @@ import HTTPWire
 
 /// Finds fields in an `application/x-www-form-urlencoded` body.
 enum FormScanner {
-    enum Finding: Equatable {
+    enum LookupResult: Equatable {
         case found([UInt8])
         case missing
         /// The field is duplicated or has an invalid percent escape, which parsers handle differently.
@@ -16,12 +16,12 @@ enum FormScanner {
     ///
     /// All results are ambiguous if the budget runs out.
     static func values(
-        of names: ByteTable,
+        of names: ByteStringTable,
         in body: UnsafeRawBufferPointer,
-        within budget: ScanBudget
-    ) -> [Finding] {
-        let unclear = [Finding](repeating: .unclear, count: names.count)
-        var findings = [Finding](repeating: .missing, count: names.count)
+        within budget: MatchBudget
+    ) -> [LookupResult] {
+        let unclear = [LookupResult](repeating: .unclear, count: names.count)
+        var findings = [LookupResult](repeating: .missing, count: names.count)
         var (start, looked) = (0, 0)
         while start <= body.count {
             var end = start
@@ -57,7 +57,7 @@ enum FormScanner {
         _ text: UnsafeRawBufferPointer,
         _ body: (UnsafeRawBufferPointer) -> Result
     ) -> Result? {
-        guard QueryText.hasEscapes(text) else { return body(text) }
+        guard QueryEncoding.hasEscapes(text) else { return body(text) }
         var bytes: [UInt8] = []
         bytes.reserveCapacity(text.count)
         var index = 0

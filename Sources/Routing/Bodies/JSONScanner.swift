@@ -6,7 +6,7 @@ import HTTPWire
 /// path makes its value ambiguous, because some parsers use the first and others the last.
 struct JSONScanner {
     /// The value found at a pointer.
-    enum Finding {
+    enum LookupResult {
         case missing
         /// The document is malformed or too deeply nested, or a key on the path is duplicated.
         case unclear
@@ -25,21 +25,21 @@ struct JSONScanner {
     private static let bytesPerLook = 4_096
 
     private let bytes: UnsafeRawBufferPointer
-    private let tree: PointerTree
-    private let budget: ScanBudget
+    private let tree: JSONPointerTree
+    private let budget: MatchBudget
     private var position = 0
     /// How many bytes were charged to the budget.
     private var paid = 0
     /// The results, by pointer index.
-    private var findings: [Finding]
+    private var findings: [LookupResult]
     /// How often each node of the tree was reached.
     private var visits: [UInt8]
 
-    private init(_ bytes: UnsafeRawBufferPointer, _ tree: PointerTree, _ budget: ScanBudget) {
+    private init(_ bytes: UnsafeRawBufferPointer, _ tree: JSONPointerTree, _ budget: MatchBudget) {
         self.bytes = bytes
         self.tree = tree
         self.budget = budget
-        self.findings = [Finding](repeating: .missing, count: tree.count)
+        self.findings = [LookupResult](repeating: .missing, count: tree.count)
         self.visits = [UInt8](repeating: 0, count: tree.nodes.count)
     }
 
@@ -47,10 +47,10 @@ struct JSONScanner {
     ///
     /// All results are ambiguous if the budget runs out.
     static func values(
-        at tree: PointerTree,
+        at tree: JSONPointerTree,
         in bytes: UnsafeRawBufferPointer,
-        within budget: ScanBudget
-    ) -> [Finding] {
+        within budget: MatchBudget
+    ) -> [LookupResult] {
         var scanner = JSONScanner(bytes, tree, budget)
         let isValue = scanner.value(at: 0, depth: 0)
         scanner.skipSpace()
@@ -197,7 +197,7 @@ struct JSONScanner {
         return self.position - start
     }
 
-    private struct Text {
+    private struct ScannedString {
         /// The raw bytes between the quotes.
         let written: UnsafeRawBufferPointer
         /// The unescaped bytes; nil if there are no escapes or the string is not needed.
@@ -210,7 +210,7 @@ struct JSONScanner {
     }
 
     /// Parses a string; nil if it is invalid.
-    private mutating func string(keeping: Bool) -> Text? {
+    private mutating func string(keeping: Bool) -> ScannedString? {
         self.position += 1
         let start = self.position
         var text: [UInt8] = []
@@ -225,7 +225,7 @@ struct JSONScanner {
                 let hasEscapes = keeping && rest > start
                 if hasEscapes { text += self.bytes[rest..<end] }
                 let written = UnsafeRawBufferPointer(rebasing: self.bytes[start..<end])
-                return Text(written: written, plain: hasEscapes ? text : nil)
+                return ScannedString(written: written, plain: hasEscapes ? text : nil)
             case UInt8(ascii: "\\"):
                 let end = self.position - 1
                 guard let scalar = self.escape() else { return nil }

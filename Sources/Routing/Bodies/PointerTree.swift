@@ -1,5 +1,5 @@
 /// A trie of JSON pointers (RFC 6901), so that one pass over a document evaluates all of them.
-struct PointerTree: Sendable {
+struct JSONPointerTree: Sendable {
     /// A document position that a pointer ends at or passes through.
     struct PointerNode: Sendable {
         /// The index of the parent node; the root's own index for the root.
@@ -7,7 +7,7 @@ struct PointerTree: Sendable {
         /// The pointer that ends here; -1 for none.
         fileprivate(set) var pointer = -1
         /// Child node indices, by object key.
-        fileprivate(set) var members = ByteTable([:])
+        fileprivate(set) var members = ByteStringTable([:])
         /// Child node indices, by array index.
         fileprivate(set) var elements: [Int: Int] = [:]
     }
@@ -39,7 +39,7 @@ struct PointerTree: Sendable {
             }
             nodes[place].pointer = number
         }
-        for (place, names) in members.enumerated() { nodes[place].members = ByteTable(names) }
+        for (place, names) in members.enumerated() { nodes[place].members = ByteStringTable(names) }
         self.nodes = nodes
         self.count = pointers.count
     }

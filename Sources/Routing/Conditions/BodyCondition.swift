@@ -3,14 +3,14 @@ import HTTPWire
 
 /// A route's condition on the body of a request.
 final class BodyCondition: Sendable {
-    enum Verdict {
+    enum MatchResult {
         case matches
         case fails
         /// The body has to be read first.
         case unknown
     }
 
-    private enum Test: Sendable {
+    private enum ValueMatcher: Sendable {
         case text([UInt8])
         case literal([UInt8])
         case prefix([UInt8])
@@ -18,7 +18,7 @@ final class BodyCondition: Sendable {
         case present(Bool)
     }
 
-    private enum Place: Sendable {
+    private enum Source: Sendable {
         /// A JSON pointer, by its index in ``RequestPlaces``.
         case json(Int)
         /// A form field, by its index in ``RequestPlaces``.
@@ -28,13 +28,13 @@ final class BodyCondition: Sendable {
 
     /// The maximum size of a matching body, in bytes.
     let limit: Int
-    private let place: Place
-    private let test: Test
+    private let place: Source
+    private let test: ValueMatcher
 
     /// Compiles a condition and registers the attributes it reads.
     ///
     /// - Throws: ``RegularExpression/Failure``.
-    init(_ body: Route.Body, _ places: inout PlaceBook) throws {
+    init(_ body: Route.Body, _ places: inout RequestAttributeRegistry) throws {
         self.limit = body.limit
         self.place =
             switch body.place {
@@ -55,7 +55,7 @@ final class BodyCondition: Sendable {
     /// Evaluates the condition.
     ///
     /// A body that is missing, too long or in another format does not match.
-    func verdict(_ request: RoutedRequest) -> Verdict {
+    func verdict(_ request: RouteMatchContext) -> MatchResult {
         switch request.body {
         case .unusable:
             return .fails
@@ -71,7 +71,7 @@ final class BodyCondition: Sendable {
         }
     }
 
-    private func matches(_ body: UnsafeRawBufferPointer, _ request: RoutedRequest) -> Bool {
+    private func matches(_ body: UnsafeRawBufferPointer, _ request: RouteMatchContext) -> Bool {
         let budget = request.budget
         guard budget.allows(steps: 1) else { return false }
         switch self.place {
@@ -100,7 +100,7 @@ final class BodyCondition: Sendable {
     private var matchesNothing: Bool { if case .present(false) = self.test { true } else { false } }
     private var isPresence: Bool { if case .present(true) = self.test { true } else { false } }
 
-    private func matches(text: UnsafeRawBufferPointer, _ budget: ScanBudget) -> Bool {
+    private func matches(text: UnsafeRawBufferPointer, _ budget: MatchBudget) -> Bool {
         switch self.test {
         case .text(let wanted): wanted.isEqual(to: text)
         case .literal: false

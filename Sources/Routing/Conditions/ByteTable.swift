@@ -3,7 +3,7 @@ import Balancing
 /// An immutable hash table from byte strings to integers.
 ///
 /// Lookups hash in place without creating a `String`.
-struct ByteTable: Sendable {
+struct ByteStringTable: Sendable {
     private struct Entry: Sendable {
         let hash: UInt64
         let key: [UInt8]

@@ -5,7 +5,7 @@ import CPCRE2
 /// PCRE2's match limit applies per starting offset, and every byte is one. A limit low enough to bound their sum would
 /// reject regexes that need many steps at a single offset. So the search tries windows of offsets: wide windows with
 /// few steps per offset, narrow ones with many. The request's budget bounds the total CPU time.
-struct ExpressionSearch {
+struct WindowedRegexSearch {
     /// The step limit for a whole window, which takes a few milliseconds.
     private static let windowSteps = 1 << 20
     /// The widest window, with which the search begins.
@@ -18,7 +18,7 @@ struct ExpressionSearch {
     let context: OpaquePointer
     let data: OpaquePointer
     let subject: UnsafeBufferPointer<UInt8>
-    let budget: ScanBudget
+    let budget: MatchBudget
     /// Whether the search stopped before trying every offset.
     private(set) var isGivenUp = false
 
@@ -27,7 +27,7 @@ struct ExpressionSearch {
         context: OpaquePointer,
         data: OpaquePointer,
         subject: UnsafeBufferPointer<UInt8>,
-        budget: ScanBudget
+        budget: MatchBudget
     ) {
         self.code = code
         self.context = context

@@ -1,7 +1,7 @@
 /// Extracts the literal prefix that every match of a regex must start with.
 ///
 /// Comparing the prefix first skips most regexes in a long list.
-enum LiteralBeginning {
+enum RegexLiteralPrefix {
     /// Returns the prefix, which may be empty.
     ///
     /// `isUnanchored` means the regex may match anywhere in a value.

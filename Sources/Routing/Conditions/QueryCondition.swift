@@ -4,7 +4,7 @@ import ApusConfiguration
 ///
 /// A repeated parameter matches if any occurrence does.
 struct QueryCondition: Sendable {
-    private enum Test: Sendable {
+    private enum ValueMatcher: Sendable {
         case exact([[UInt8]])
         case prefix([[UInt8]])
         /// A regex, which with `matchesRawValue` is also tried on the undecoded value.
@@ -14,12 +14,12 @@ struct QueryCondition: Sendable {
 
     /// The indices in ``RequestPlaces`` of the parameter name's spellings.
     private let places: [Int]
-    private let test: Test
+    private let test: ValueMatcher
 
     /// Compiles a condition and registers the attributes it reads.
     ///
     /// - Throws: ``RegularExpression/Failure``.
-    init(_ condition: Route.NamedValue, _ places: inout PlaceBook) throws {
+    init(_ condition: Route.NamedValue, _ places: inout RequestAttributeRegistry) throws {
         self.places = Self.spellings(condition.name).map { places.parameter($0) }
         self.test =
             switch condition.value {
@@ -36,11 +36,11 @@ struct QueryCondition: Sendable {
     /// The configuration may use either.
     private static func spellings(_ text: String) -> [[UInt8]] {
         let written = Array(text.utf8)
-        let decoded = written.withUnsafeBytes { QueryText.withDecoded($0) { Array($0) } }
+        let decoded = written.withUnsafeBytes { QueryEncoding.withDecoded($0) { Array($0) } }
         return decoded == written ? [written] : [written, decoded]
     }
 
-    func matches(_ request: RoutedRequest) -> Bool {
+    func matches(_ request: RouteMatchContext) -> Bool {
         var isPresent = false
         for place in self.places {
             let parameters = request.reading.parameters(place, of: request)
@@ -51,7 +51,7 @@ struct QueryCondition: Sendable {
         return if case .present(let wanted) = self.test { wanted == isPresent } else { false }
     }
 
-    private func matches(_ value: RequestReading.Parameter, _ request: RoutedRequest) -> Bool {
+    private func matches(_ value: RequestAttributeCache.Parameter, _ request: RouteMatchContext) -> Bool {
         switch self.test {
         case .exact(let wanted): value.withText { Self.isAny(of: wanted, $0) }
         case .prefix(let prefixes):

@@ -52,7 +52,7 @@ package final class RegularExpression: @unchecked Sendable {
         pcre2_set_match_limit_8(context, Self.matchLimit)
         pcre2_set_depth_limit_8(context, Self.matchLimit)
         self.searches = searches
-        self.beginning = LiteralBeginning.bytes(of: pattern, searches: searches)
+        self.beginning = RegexLiteralPrefix.bytes(of: pattern, searches: searches)
         self.code = compiled
         self.context = context
     }
@@ -75,7 +75,7 @@ package final class RegularExpression: @unchecked Sendable {
     /// Whether `value` matches.
     ///
     /// Returns nil and counts an aborted match if the cost limit is exceeded.
-    package func matches(_ value: UnsafeRawBufferPointer, within budget: ScanBudget) -> Bool? {
+    package func matches(_ value: UnsafeRawBufferPointer, within budget: MatchBudget) -> Bool? {
         guard self.beginning.isPrefix(of: value) else { return false }
         let result = withUnsafePointer(to: UInt8(0)) { placeholder in
             // PCRE2 needs a non-null pointer even for an empty subject.
@@ -88,7 +88,7 @@ package final class RegularExpression: @unchecked Sendable {
     }
 
     /// Whether the whole value matches.
-    private func matchesAll(_ subject: UnsafeBufferPointer<UInt8>, _ budget: ScanBudget) -> Bool? {
+    private func matchesAll(_ subject: UnsafeBufferPointer<UInt8>, _ budget: MatchBudget) -> Bool? {
         guard budget.allowsMatch(), let data = pcre2_match_data_create_8(1, nil) else { return nil }
         defer { pcre2_match_data_free_8(data) }
         return switch Self.match(self.code, subject, from: 0, data, self.context) {
@@ -100,8 +100,8 @@ package final class RegularExpression: @unchecked Sendable {
     }
 
     /// Whether any part of the value matches.
-    private func finds(_ subject: UnsafeBufferPointer<UInt8>, _ budget: ScanBudget) -> Bool? {
-        if subject.count < ExpressionSearch.windowMax {
+    private func finds(_ subject: UnsafeBufferPointer<UInt8>, _ budget: MatchBudget) -> Bool? {
+        if subject.count < WindowedRegexSearch.windowMax {
             guard budget.allowsSearch(from: subject.count + 1) else { return nil }
             if let isFound = budget.shortSearch.finds(self.code, in: subject) { return isFound }
         }
@@ -109,7 +109,7 @@ package final class RegularExpression: @unchecked Sendable {
         defer { pcre2_match_data_free_8(data) }
         guard let context = pcre2_match_context_copy_8(self.context) else { return nil }
         defer { pcre2_match_context_free_8(context) }
-        var search = ExpressionSearch(code: self.code, context: context, data: data, subject: subject, budget: budget)
+        var search = WindowedRegexSearch(code: self.code, context: context, data: data, subject: subject, budget: budget)
         let isFound = search.run()
         return search.isGivenUp && !isFound ? nil : isFound
     }
@@ -154,14 +154,14 @@ package final class RegularExpression: @unchecked Sendable {
 }
 
 extension RegularExpression {
-    private struct Known {
+    private struct Cache {
         /// Compiled regexes, keyed by pattern.
         var expressions: [[UInt8]: RegularExpression] = [:]
         /// The cache size at which unused regexes are evicted.
         var countMax = 0
     }
 
-    private static let known = Mutex(Known())
+    private static let known = Mutex(Cache())
 
     /// Returns the cached whole-value regex for a pattern, compiling it if necessary.
     ///

@@ -4,7 +4,7 @@ import Glibc
 ///
 /// Each regex has its own limit. The budget bounds the total over all values and routes, and how long a body can block
 /// the event loop. Confined to one event loop.
-package final class ScanBudget {
+package final class MatchBudget {
     /// The CPU time limit in nanoseconds.
     ///
     /// A step in progress may overrun it by a few milliseconds.
@@ -16,7 +16,7 @@ package final class ScanBudget {
     /// The steps charged per starting offset of a short search.
     ///
     /// The short searches between two clock checks then take no longer than the widest window of a long search.
-    private static let stepsOfStart = stepsPerLook / ExpressionSearch.windowMax
+    private static let stepsOfStart = stepsPerLook / WindowedRegexSearch.windowMax
 
     private var steps = 0
     private var begin: Int64?
@@ -29,7 +29,7 @@ package final class ScanBudget {
     var leavesHeadUnclear = false
 
     /// Reusable state for searching short values.
-    private(set) lazy var shortSearch = ShortSearch()
+    private(set) lazy var shortSearch = ShortRegexSearch()
 
     package init() {}
 

@@ -3,7 +3,7 @@ import CPCRE2
 /// Searches short values with a step limit so low that no clock check is needed per regex.
 ///
 /// Confined to one event loop, whose regexes all reuse its memory.
-final class ShortSearch {
+final class ShortRegexSearch {
     private let data: OpaquePointer?
     private let context: OpaquePointer?
 
@@ -11,8 +11,8 @@ final class ShortSearch {
         self.data = pcre2_match_data_create_8(1, nil)
         self.context = pcre2_match_context_create_8(nil)
         guard let context = self.context else { return }
-        pcre2_set_match_limit_8(context, ExpressionSearch.leastSteps)
-        pcre2_set_depth_limit_8(context, ExpressionSearch.leastSteps)
+        pcre2_set_match_limit_8(context, WindowedRegexSearch.leastSteps)
+        pcre2_set_depth_limit_8(context, WindowedRegexSearch.leastSteps)
     }
 
     deinit {

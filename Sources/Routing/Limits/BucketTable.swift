@@ -7,7 +7,7 @@ import Synchronization
 /// exceed a limit therefore stay tracked however many others arrive.
 ///
 /// Races during eviction are benign: they give away one token, or create a duplicate bucket that is soon evicted.
-package final class BucketTable: Sendable {
+package final class TokenBucketTable: Sendable {
     /// The set associativity: the number of keys that fit in a cache line.
     private static let ways = 8
     /// The cap on the refill time that a member's report can cause: one week, in nanoseconds.

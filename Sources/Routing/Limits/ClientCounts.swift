@@ -7,7 +7,7 @@ import Synchronization
 /// To save traffic, a node reports only clients that have reached half of its even share of their limit, and requests
 /// the other nodes' counts for them. A client at its limit exceeds half a share on some node, so all nodes know its
 /// total by then.
-package final class ClientCounts: Sendable {
+package final class ClientConnectionCounts: Sendable {
     /// One node's connection count for a client.
     package struct Report: Sendable, Equatable {
         /// The client's key, the same on all nodes.
@@ -32,10 +32,10 @@ package final class ClientCounts: Sendable {
 
     /// A separately locked subset of the clients, to reduce contention between event loops.
     private final class Shard: Sendable {
-        let clients = Mutex(CountedClients())
+        let clients = Mutex(ClientCountShard())
     }
 
-    private let shards = (0..<(1 << ClientCounts.shardBits)).map { _ in Shard() }
+    private let shards = (0..<(1 << ClientConnectionCounts.shardBits)).map { _ in Shard() }
     /// How many nodes share the limits, this one included.
     private let nodes = Atomic(1)
     /// The latest report for each client, by node.
@@ -118,11 +118,11 @@ package final class ClientCounts: Sendable {
 /// A connection counted against its client's limit.
 ///
 /// It must be released exactly once.
-package struct CountedConnection: Sendable {
+package struct ClientConnectionSlot: Sendable {
     private let key: UInt64
-    private let counts: ClientCounts
+    private let counts: ClientConnectionCounts
 
-    init(key: UInt64, in counts: ClientCounts) {
+    init(key: UInt64, in counts: ClientConnectionCounts) {
         self.key = key
         self.counts = counts
     }

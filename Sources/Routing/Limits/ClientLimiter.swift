@@ -7,9 +7,9 @@ import HTTPWire
 package enum LimitOutcome: Sendable {
     case free
     /// The client is admitted, and counts until the slot is released.
-    case counted(CountedConnection)
+    case counted(ClientConnectionSlot)
     /// The client is rejected.
-    case refused(AnswerReason)
+    case refused(LocalResponseReason)
 }
 
 /// The `client_limit` of one listener or route.
@@ -21,12 +21,12 @@ package final class ClientLimiter: Sendable {
     ///
     /// It is equal on all nodes and independent of the limit's value, so counts survive a reload.
     private let seed: UInt64
-    private let counts: ClientCounts
+    private let counts: ClientConnectionCounts
 
     /// Creates a limiter.
     ///
     /// `owner` identifies the listener or route.
-    init(_ limit: ClientLimit, owner: String, counts: ClientCounts) {
+    init(_ limit: ClientLimit, owner: String, counts: ClientConnectionCounts) {
         self.limit = limit.connections
         self.key = LimitKey(limit.key)
         self.exempt = AddressSet(limit.except)
@@ -48,17 +48,17 @@ package final class ClientLimiter: Sendable {
         guard self.exempt.isEmpty || !self.exempt.contains(address) else { return .free }
         let key = WeightedSplit.spread(client ^ self.seed)
         guard self.counts.enter(key, limit: self.limit) else { return .refused(.clientLimit) }
-        return .counted(CountedConnection(key: key, in: self.counts))
+        return .counted(ClientConnectionSlot(key: key, in: self.counts))
     }
 }
 
 /// The limits on each client of a listener with `protocol: tcp` or `udp`.
-package final class ArrivalLimits: Sendable {
+package final class L4ClientLimits: Sendable {
     private let rate: RateLimiter?
     private let clients: ClientLimiter?
 
     /// Returns nil if there are no limits, and for HTTP listeners, which limit requests instead.
-    package init?(_ listener: Listener, maker: RateLimiterMaker) {
+    package init?(_ listener: Listener, maker: LimiterFactory) {
         self.rate = maker.make(listener.rateLimit)
         self.clients = maker.make(listener.clientLimit)
         let isHTTP = listener.streams == nil && listener.sessions == nil

@@ -1,5 +1,5 @@
 /// The clients in one shard of ``ClientCounts``.
-struct CountedClients: Sendable {
+struct ClientCountShard: Sendable {
     private struct Client {
         /// The client's connections on this node.
         var own: UInt32 = 0
@@ -81,7 +81,7 @@ struct CountedClients: Sendable {
     }
 
     /// Appends the current reports and drops clients that no longer need one.
-    mutating func report(_ reports: inout [ClientCounts.Report], nodes: Int) {
+    mutating func report(_ reports: inout [ClientConnectionCounts.Report], nodes: Int) {
         guard !self.told.isEmpty else { return }
         let keys = self.told
         self.told.removeAll(keepingCapacity: true)
@@ -99,7 +99,7 @@ struct CountedClients: Sendable {
     }
 
     /// Replaces another node's report for a client; nil means no report.
-    mutating func replace(_ old: ClientCounts.Report?, by new: ClientCounts.Report?, of key: UInt64, nodes: Int) {
+    mutating func replace(_ old: ClientConnectionCounts.Report?, by new: ClientConnectionCounts.Report?, of key: UInt64, nodes: Int) {
         var client = self.clients[key] ?? Client()
         client.others += Int(new?.count ?? 0) - Int(old?.count ?? 0)
         if new?.asks == true { client.askers += 1 }

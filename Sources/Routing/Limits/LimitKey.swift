@@ -5,13 +5,13 @@ import HTTPWire
 
 /// The request attribute by which a limit groups requests, such as the client address.
 package struct LimitKey: Sendable {
-    private let source: HashSource
+    private let source: HashKeySource
 
     /// Compiles a configured key.
     ///
     /// With nil, all requests count together.
     package init(_ key: Pool.HashKey?) {
-        self.source = key.map { HashSource($0) } ?? .none
+        self.source = key.map { HashKeySource($0) } ?? .none
     }
 
     /// The request's key; nil if its template expands to an empty string, which exempts the request.
@@ -23,7 +23,7 @@ package struct LimitKey: Sendable {
             if let key = template.key(request, comparesPath: true) { return key }
             // A request must not escape the limit by making the map lookup too expensive.
             guard request.maps?.budget.leavesHeadUnclear == true else { return nil }
-            return HashSource.clientKey(request.client.address)
+            return HashKeySource.clientKey(request.client.address)
         }
         return self.source.key(request)
     }
@@ -31,7 +31,7 @@ package struct LimitKey: Sendable {
     /// The key of a TCP connection or UDP session, from its client address.
     func value(of address: IPAddress?) -> UInt64 {
         if case .none = self.source { return 0 }
-        return HashSource.clientKey(address?.subscriber)
+        return HashKeySource.clientKey(address?.subscriber)
     }
 }
 

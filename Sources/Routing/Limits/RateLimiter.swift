@@ -18,12 +18,12 @@ package final class RateLimiter: Sendable {
     ///
     /// They use separate buckets so that CORS preflights do not consume the actual request's tokens.
     private let preflightSeed: UInt64
-    private let table: BucketTable
+    private let table: TokenBucketTable
 
     /// Creates a limiter.
     ///
     /// `owner` identifies the listener or route.
-    init(_ limit: RateLimit, owner: String, table: BucketTable) {
+    init(_ limit: RateLimit, owner: String, table: TokenBucketTable) {
         self.bucket = TokenBucket(limit)
         self.key = LimitKey(limit.key)
         self.exempt = AddressSet(limit.except)
@@ -53,17 +53,17 @@ package final class RateLimiter: Sendable {
 }
 
 /// Creates the rate limiters and client concurrency limiters of one listener.
-package struct RateLimiterMaker: Sendable {
+package struct LimiterFactory: Sendable {
     private let listener: String
-    private let table: BucketTable
-    private let clients: ClientCounts
+    private let table: TokenBucketTable
+    private let clients: ClientConnectionCounts
     package let bans: ListenerBans?
 
     /// Creates a factory for the named listener, whose state lives in the given tables.
     package init(
         listener: String,
-        table: BucketTable,
-        clients: ClientCounts = ClientCounts(),
+        table: TokenBucketTable,
+        clients: ClientConnectionCounts = ClientConnectionCounts(),
         bans: ListenerBans? = nil
     ) {
         self.bans = bans

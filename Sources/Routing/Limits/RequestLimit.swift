@@ -7,10 +7,10 @@ package enum RequestLimit: Sendable {
     /// A `client_limit`.
     case clients(ClientLimiter)
     /// A `ban` rule.
-    case ban(CountingRule)
+    case ban(CompiledBanRule)
 
     /// Whether the limit's key depends on these identity headers, which authentication has yet to set.
-    package func needs(_ names: FieldNames, of request: RequestView) -> Bool {
+    package func needs(_ names: HeaderNameSet, of request: RequestView) -> Bool {
         let key =
             switch self {
             case .rate(let limiter): limiter.key

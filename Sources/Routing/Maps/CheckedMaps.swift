@@ -10,9 +10,9 @@ struct MapFile: Equatable {
 }
 
 /// Caches map files between validating and applying a configuration, because large ones take seconds to load.
-package final class CheckedMaps: Sendable {
+package final class ValidatedMapCache: Sendable {
     /// The process-wide cache.
-    package static let shared = CheckedMaps()
+    package static let shared = ValidatedMapCache()
 
     private struct Entry {
         let file: MapFile

@@ -7,16 +7,16 @@ import HTTPWire
 /// A lookup costs one hash, or one per distinct prefix length, regardless of the entry count. Only regexes are tried
 /// sequentially.
 struct MapIndex: Sendable {
-    private enum Form: Sendable {
-        case exact(ByteTable)
-        case hosts(exact: ByteTable, wildcards: ByteTable)
+    private enum Storage: Sendable {
+        case exact(ByteStringTable)
+        case hosts(exact: ByteStringTable, wildcards: ByteStringTable)
         case networks(NetworkTable)
         /// A prefix table with its distinct key lengths, longest first.
-        case prefixes(ByteTable, lengths: [Int])
+        case prefixes(ByteStringTable, lengths: [Int])
         case expressions([(expression: RegularExpression, value: Int)])
     }
 
-    enum Finding {
+    enum LookupResult {
         case none
         /// A value and, for a regex entry, its capture ranges in the key.
         case value(MapValue, groups: [Range<Int>])
@@ -24,7 +24,7 @@ struct MapIndex: Sendable {
         case unclear
     }
 
-    private let form: Form
+    private let form: Storage
     /// The deduplicated values.
     ///
     /// Large tables usually have few distinct ones.
@@ -34,18 +34,18 @@ struct MapIndex: Sendable {
     /// Indexes the entries.
     ///
     /// For duplicate keys, the first wins.
-    init(_ entries: [MapEntry], _ kind: ValueMap.Kind, ignoresCase: Bool) throws(MapFault) {
-        var numbers: [ValueText: Int] = [:]
+    init(_ entries: [MapEntry], _ kind: ValueMap.Kind, ignoresCase: Bool) throws(MapError) {
+        var numbers: [HashableBytes: Int] = [:]
         var values: [MapValue] = []
         func number(of value: ArraySlice<UInt8>) -> Int {
-            let text = ValueText(bytes: value)
+            let text = HashableBytes(bytes: value)
             if let number = numbers[text] { return number }
             numbers[text] = values.count
             values.append(MapValue(value))
             return values.count - 1
         }
-        func table(_ entries: some Sequence<MapEntry>, _ key: (MapEntry) -> [UInt8]) -> ByteTable {
-            ByteTable(entries.map { (key($0), number(of: $0.value)) })
+        func table(_ entries: some Sequence<MapEntry>, _ key: (MapEntry) -> [UInt8]) -> ByteStringTable {
+            ByteStringTable(entries.map { (key($0), number(of: $0.value)) })
         }
         let key = { (entry: MapEntry) in ignoresCase ? entry.key.map(\.lowercase) : Array(entry.key) }
         switch kind {
@@ -77,23 +77,23 @@ struct MapIndex: Sendable {
         self.ignoresCase = ignoresCase
     }
 
-    private static func expression(_ entry: MapEntry) throws(MapFault) -> RegularExpression {
+    private static func expression(_ entry: MapEntry) throws(MapError) -> RegularExpression {
         do {
             return try RegularExpression(String(decoding: entry.key, as: UTF8.self), searches: true)
         } catch {
-            throw MapFault("is not a valid regex (PCRE2): \(error); correct it", in: entry)
+            throw MapError("is not a valid regex (PCRE2): \(error); correct it", in: entry)
         }
     }
 
-    private static func checkHost(_ entry: MapEntry) throws(MapFault) {
+    private static func checkHost(_ entry: MapEntry) throws(MapError) {
         let name = entry.key.first == UInt8(ascii: "*") ? entry.key.dropFirst() : entry.key
         let isDotted = name.startIndex == entry.key.startIndex || name.first == UInt8(ascii: ".")
         guard isDotted, !name.contains(where: { $0 == UInt8(ascii: "*") || $0 == UInt8(ascii: "/") }) else {
-            throw MapFault("is not a valid host; use a name such as shop.example.com or *.example.com", in: entry)
+            throw MapError("is not a valid host; use a name such as shop.example.com or *.example.com", in: entry)
         }
     }
 
-    func find(_ key: UnsafeRawBufferPointer, _ budget: ScanBudget) -> Finding {
+    func find(_ key: UnsafeRawBufferPointer, _ budget: MatchBudget) -> LookupResult {
         guard budget.allows(steps: 1 + key.count / 16) else { return .unclear }
         switch self.form {
         case .exact(let table):
@@ -119,11 +119,11 @@ struct MapIndex: Sendable {
         }
     }
 
-    private func finding(_ value: Int?) -> Finding {
+    private func finding(_ value: Int?) -> LookupResult {
         value.map { .value(self.values[$0], groups: []) } ?? .none
     }
 
-    private static func host(_ name: UnsafeRawBufferPointer, _ exact: ByteTable, _ wildcards: ByteTable) -> Int? {
+    private static func host(_ name: UnsafeRawBufferPointer, _ exact: ByteStringTable, _ wildcards: ByteStringTable) -> Int? {
         let dot = UInt8(ascii: ".")
         // Strip the trailing dot of a fully qualified name.
         let name = name.last == dot ? UnsafeRawBufferPointer(rebasing: name.dropLast()) : name
@@ -138,9 +138,9 @@ struct MapIndex: Sendable {
 
     private static func prefix(
         _ key: UnsafeRawBufferPointer,
-        _ table: ByteTable,
+        _ table: ByteStringTable,
         _ lengths: [Int],
-        _ budget: ScanBudget
+        _ budget: MatchBudget
     ) -> Int? {
         for length in lengths where length <= key.count {
             guard budget.allows(steps: 1 + length / 16) else { return nil }
@@ -151,7 +151,7 @@ struct MapIndex: Sendable {
 }
 
 /// Bytes that are hashed in one call; an array would hash each byte separately.
-private struct ValueText: Hashable {
+private struct HashableBytes: Hashable {
     let bytes: ArraySlice<UInt8>
 
     func hash(into hasher: inout Hasher) { self.bytes.withUnsafeBytes { hasher.combine(bytes: $0) } }
@@ -166,14 +166,14 @@ struct NetworkTable: Sendable {
     /// Adds an entry.
     ///
     /// For duplicate networks, the first wins.
-    mutating func add(_ entry: MapEntry, value: Int) throws(MapFault) {
+    mutating func add(_ entry: MapEntry, value: Int) throws(MapError) {
         let slash = entry.key.firstIndex(of: UInt8(ascii: "/")) ?? entry.key.endIndex
         let address = entry.key[..<slash].withUnsafeBytes { IPAddress(text: $0) }
         let digits = entry.key[slash...].dropFirst()
         let bits = address?.isIPv4 == true ? 32 : 128
         let prefix = slash == entry.key.endIndex ? bits : Int(String(decoding: digits, as: UTF8.self))
         guard let address, let prefix, (0...bits).contains(prefix) else {
-            throw MapFault("is not a valid network; use an IP address or a CIDR such as 10.0.0.0/8", in: entry)
+            throw MapError("is not a valid network; use an IP address or a CIDR such as 10.0.0.0/8", in: entry)
         }
         let network = IPNetwork(address, prefix: prefix)
         if self.values[network] == nil { self.values[network] = value }

@@ -18,7 +18,7 @@ package final class MapTable: Sendable {
     /// Builds the table, blocking if it reads a file.
     ///
     /// - Throws: ``MapFault`` for invalid entries.
-    package init(_ table: ValueMap.Table, ignoresCase: Bool) throws(MapFault) {
+    package init(_ table: ValueMap.Table, ignoresCase: Bool) throws(MapError) {
         self.kind = table.kind
         self.ignoresCase = ignoresCase
         switch table.source {
@@ -45,7 +45,7 @@ package final class MapTable: Sendable {
     /// Reloads the file, keeping the old entries if it throws.
     ///
     /// Blocks.
-    package func load() throws(MapFault) {
+    package func load() throws(MapError) {
         guard let path = self.path else { return }
         let new = try Self.read(MapFile(path: path, kind: self.kind, ignoresCase: self.ignoresCase))
         self.index.withLock { $0 = new }
@@ -57,44 +57,44 @@ package final class MapTable: Sendable {
     /// The parsed file stays in ``CheckedMaps`` for building the table.
     package static func problems(of path: String, _ kind: ValueMap.Kind, ignoresCase: Bool) -> [FileProblem] {
         let file = MapFile(path: path, kind: kind, ignoresCase: ignoresCase)
-        do throws(MapFault) {
+        do throws(MapError) {
             let (index, stamp) = try self.index(of: file)
-            CheckedMaps.shared.keep(index, of: file, stamp)
+            ValidatedMapCache.shared.keep(index, of: file, stamp)
             return []
         } catch {
             return [FileProblem(error.description)]
         }
     }
 
-    private static func read(_ file: MapFile) throws(MapFault) -> MapIndex {
-        if let checked = CheckedMaps.shared.index(of: file) { return checked }
+    private static func read(_ file: MapFile) throws(MapError) -> MapIndex {
+        if let checked = ValidatedMapCache.shared.index(of: file) { return checked }
         return try self.index(of: file).index
     }
 
-    private static func index(of file: MapFile) throws(MapFault) -> (index: MapIndex, stamp: FileStamp) {
+    private static func index(of file: MapFile) throws(MapError) -> (index: MapIndex, stamp: FileStamp) {
         let path = file.path
-        let content: NamedFile
-        do throws(FileFailure) {
-            content = try NamedFile(path: path, sizeMax: self.sizeMax, isRegular: true)
+        let content: FileContents
+        do throws(FileReadError) {
+            content = try FileContents(path: path, sizeMax: self.sizeMax, isRegular: true)
         } catch {
-            throw MapFault("\(path): cannot be read: \(error.text)")
+            throw MapError("\(path): cannot be read: \(error.text)")
         }
         guard content.bytes.count <= self.sizeMax else {
-            throw MapFault("\(path): is larger than \(self.sizeMax >> 20) MiB; split it")
+            throw MapError("\(path): is larger than \(self.sizeMax >> 20) MiB; split it")
         }
-        do throws(MapFault) {
-            let entries = try MapLines.entries(of: content.bytes)
+        do throws(MapError) {
+            let entries = try MapFileParser.entries(of: content.bytes)
             return (try MapIndex(entries, file.kind, ignoresCase: file.ignoresCase), FileStamp(content.status))
         } catch {
-            throw MapFault("\(path):\(error.description)")
+            throw MapError("\(path):\(error.description)")
         }
     }
 }
 
 /// Parses HAProxy-style map files: a key, whitespace, and a value that runs to the end of the line.
-enum MapLines {
+enum MapFileParser {
     /// The entries of a file; empty lines and those that begin with `#` are left out.
-    static func entries(of bytes: [UInt8]) throws(MapFault) -> [MapEntry] {
+    static func entries(of bytes: [UInt8]) throws(MapError) -> [MapEntry] {
         // Skip the UTF-8 byte order mark that some editors add.
         var start = bytes.starts(with: [0xEF, 0xBB, 0xBF]) ? 3 : 0
         var entries: [MapEntry] = []
@@ -107,21 +107,21 @@ enum MapLines {
             guard let first = line.first, first != UInt8(ascii: "#") else { continue }
             let gap = line.firstIndex { self.isSpace($0) } ?? line.endIndex
             let entry = MapEntry(key: line[..<gap], value: line[gap...].drop { self.isSpace($0) }, line: number)
-            if entry.value.isEmpty { throw MapFault("has no value; add one after the key", in: entry) }
+            if entry.value.isEmpty { throw MapError("has no value; add one after the key", in: entry) }
             try self.check(entry)
             entries.append(entry)
         }
         return entries
     }
 
-    private static func check(_ entry: MapEntry) throws(MapFault) {
+    private static func check(_ entry: MapEntry) throws(MapError) {
         if entry.value.contains(where: { $0 < 0x20 && $0 != 0x09 || $0 == 0x7F }) {
-            throw MapFault("has a value with control characters; remove them", in: entry)
+            throw MapError("has a value with control characters; remove them", in: entry)
         }
         guard entry.value.contains(UInt8(ascii: "$")) else { return }
         let template = Template(String(decoding: entry.value, as: UTF8.self))
         if let map = template.maps.first {
-            throw MapFault("references the map \(map); only inline values may reference maps", in: entry)
+            throw MapError("references the map \(map); only inline values may reference maps", in: entry)
         }
     }
 

@@ -25,7 +25,7 @@ struct MapEntry {
 }
 
 /// An error in a map, with a suggested fix.
-package struct MapFault: Error, CustomStringConvertible {
+package struct MapError: Error, CustomStringConvertible {
     package let description: String
 
     init(_ description: String) { self.description = description }

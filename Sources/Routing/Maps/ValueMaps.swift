@@ -17,7 +17,7 @@ package struct CompiledMap: Sendable {
         self.fallback = MapValue(map.fallback.utf8)
     }
 
-    fileprivate struct Found {
+    fileprivate struct LookupResult {
         let value: MapValue
         /// The capture ranges in the key, for a regex entry.
         var groups: [Range<Int>] = []
@@ -35,33 +35,33 @@ package struct CompiledMap: Sendable {
     }
 
     /// The regex captures in the request's key, if any.
-    fileprivate func groups(of found: Found, in key: [UInt8], _ values: TemplateValues) -> MatchedGroups? {
+    fileprivate func groups(of found: LookupResult, in key: [UInt8], _ values: TemplateValues) -> RegexCaptures? {
         guard !found.groups.isEmpty else { return nil }
         var text = self.key.compared(values.forKey)
         // The key can differ on re-expansion: a nested map yields its default once the budget is exhausted.
         if text.bytes != key {
-            text = ComparedText()
+            text = NormalizedText()
             text.append(text: key)
         }
-        return MatchedGroups(found.groups, in: text)
+        return RegexCaptures(found.groups, in: text)
     }
 
     /// Looks up a key; nil if the budget is exceeded.
-    fileprivate func find(_ key: [UInt8], _ budget: ScanBudget) -> Found? {
+    fileprivate func find(_ key: [UInt8], _ budget: MatchBudget) -> LookupResult? {
         key.withUnsafeBytes { key in
             for table in self.tables {
                 switch table.present.find(key, budget) {
                 case .none: continue
-                case .value(let value, let groups): return Found(value: value, groups: groups)
+                case .value(let value, let groups): return LookupResult(value: value, groups: groups)
                 case .unclear: return nil
                 }
             }
-            return Found(value: self.fallback)
+            return LookupResult(value: self.fallback)
         }
     }
 }
 
-package final class ValueMaps: Sendable {
+package final class CompiledMaps: Sendable {
     private let maps: [String: CompiledMap]
 
     /// Returns nil if there are no maps.
@@ -74,23 +74,23 @@ package final class ValueMaps: Sendable {
 }
 
 /// Evaluates maps for the requests of one event loop, to which it is confined.
-package final class LoopMaps {
-    private struct Search {
+package final class MapEvaluator {
+    private struct CachedLookup {
         let key: [UInt8]
         let version: Int
-        let found: CompiledMap.Found
+        let found: CompiledMap.LookupResult
     }
 
-    private let maps: ValueMaps
+    private let maps: CompiledMaps
     /// The current request's budget, shared with route matching.
-    package let budget: ScanBudget
+    package let budget: MatchBudget
     /// The last lookup in each regex map, by name.
     ///
     /// Routes, templates and limits often repeat a lookup within one request.
-    private var searches: [String: Search] = [:]
+    private var searches: [String: CachedLookup] = [:]
 
     /// Creates an evaluator that uses the event loop's `budget`.
-    package init(_ maps: ValueMaps, budget: ScanBudget) {
+    package init(_ maps: CompiledMaps, budget: MatchBudget) {
         self.maps = maps
         self.budget = budget
     }
@@ -98,7 +98,7 @@ package final class LoopMaps {
     /// Appends a map's value for a request.
     ///
     /// Returns false if the value is empty.
-    func write(_ name: String, _ values: TemplateValues, for place: TemplatePlace, to output: inout [UInt8]) -> Bool {
+    func write(_ name: String, _ values: TemplateValues, for place: EscapingContext, to output: inout [UInt8]) -> Bool {
         guard let map = self.maps[name] else { return false }
         let count = output.count
         let key = map.key(of: values)
@@ -114,16 +114,16 @@ package final class LoopMaps {
     /// Looks up a key.
     ///
     /// If the budget is exceeded, records that in the budget and returns the default.
-    private func find(in map: CompiledMap, _ key: [UInt8]) -> CompiledMap.Found {
+    private func find(in map: CompiledMap, _ key: [UInt8]) -> CompiledMap.LookupResult {
         let version = map.isCostly ? map.version : nil
         if let version, let last = self.searches[map.name], last.version == version, last.key == key {
             return last.found
         }
         guard let found = map.find(key, self.budget) else {
             self.budget.leavesHeadUnclear = true
-            return CompiledMap.Found(value: map.fallback)
+            return CompiledMap.LookupResult(value: map.fallback)
         }
-        if let version { self.searches[map.name] = Search(key: key, version: version, found: found) }
+        if let version { self.searches[map.name] = CachedLookup(key: key, version: version, found: found) }
         return found
     }
 }

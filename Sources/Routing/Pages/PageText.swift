@@ -2,9 +2,9 @@ package import ApusConfiguration
 package import HTTPWire
 
 /// A custom error page with placeholders for error details and request variables.
-package final class PageText: Sendable {
+package final class ErrorPageTemplate: Sendable {
     /// The variables available in error pages, in addition to those of route templates.
-    enum Fact: String, CaseIterable {
+    enum Placeholder: String, CaseIterable {
         case status
         case phrase
         /// The reason for the local response, as in the access log.
@@ -15,25 +15,25 @@ package final class PageText: Sendable {
 
     private enum Part: Sendable {
         case text([UInt8])
-        case fact(Fact)
-        case value(Template.Value, fallback: [UInt8])
+        case fact(Placeholder)
+        case value(Template.Variable, fallback: [UInt8])
     }
 
-    package let format: AnswerFormat
+    package let format: ResponseFormat
     package let contentType: String
     private let parts: [Part]
 
     /// Parses a template.
     ///
     /// A nil `contentType` uses the format's default.
-    init(_ text: String, format: AnswerFormat, contentType: String? = nil) {
+    init(_ text: String, format: ResponseFormat, contentType: String? = nil) {
         self.format = format
         self.contentType = contentType ?? "\(format.contentType)"
         self.parts = Self.parts(of: text)
     }
 
     /// The request variables that the template uses.
-    package var values: [Template.Value] {
+    package var values: [Template.Variable] {
         self.parts.compactMap { if case .value(let value, _) = $0 { value } else { nil } }
     }
 
@@ -56,7 +56,7 @@ package final class PageText: Sendable {
             literal += rest[..<start.lowerBound].utf8
             rest = rest[start.upperBound...]
             let name = rest.prefix { $0 != "}" }
-            guard let fact = Fact(rawValue: String(name)), name.endIndex < rest.endIndex else {
+            guard let fact = Placeholder(rawValue: String(name)), name.endIndex < rest.endIndex else {
                 literal += "${".utf8
                 continue
             }
@@ -68,8 +68,8 @@ package final class PageText: Sendable {
     }
 
     /// Renders the page, escaping request values for its format.
-    package func body(_ facts: ErrorFacts, _ values: [NotedValue]) -> [UInt8] {
-        let place: TemplatePlace =
+    package func body(_ facts: ErrorResponseInfo, _ values: [CapturedVariable]) -> [UInt8] {
+        let place: EscapingContext =
             switch self.format {
             case .html: .markup
             case .json: .json
@@ -93,7 +93,7 @@ package final class PageText: Sendable {
 }
 
 /// The details of an error response that a page can show.
-package struct ErrorFacts {
+package struct ErrorResponseInfo {
     let status: Int
     let phrase: String
     /// The local response reason; empty if a backend or route produced the response.
@@ -110,7 +110,7 @@ package struct ErrorFacts {
         self.requestID = requestID
     }
 
-    subscript(fact: PageText.Fact) -> String {
+    subscript(fact: ErrorPageTemplate.Placeholder) -> String {
         switch fact {
         case .status: "\(self.status)"
         case .phrase: self.phrase
@@ -121,13 +121,13 @@ package struct ErrorFacts {
 }
 
 /// The value of a request variable, saved for rendering a template later.
-package struct NotedValue {
-    let value: Template.Value
+package struct CapturedVariable {
+    let value: Template.Variable
     /// The value's bytes; nil when the request does not have it.
     let bytes: [UInt8]?
-    let kind: TemplatePlace.Kind
+    let kind: EscapingContext.Kind
 
-    package init(value: Template.Value, bytes: [UInt8]?, kind: TemplatePlace.Kind) {
+    package init(value: Template.Variable, bytes: [UInt8]?, kind: EscapingContext.Kind) {
         self.value = value
         self.bytes = bytes
         self.kind = kind

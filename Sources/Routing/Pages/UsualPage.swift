@@ -1,9 +1,9 @@
 package import HTTPWire
 
 /// The built-in error pages, used when no custom page is configured.
-package enum UsualPage {
+package enum DefaultErrorPage {
     /// The body in a format; nil for plain text, which is the status alone.
-    package static func body(_ facts: ErrorFacts, as format: AnswerFormat) -> String? {
+    package static func body(_ facts: ErrorResponseInfo, as format: ResponseFormat) -> String? {
         switch format {
         case .text: nil
         case .json: self.problem(facts)
@@ -12,7 +12,7 @@ package enum UsualPage {
     }
 
     /// An RFC 9457 problem details document of type `about:blank`.
-    private static func problem(_ facts: ErrorFacts) -> String {
+    private static func problem(_ facts: ErrorResponseInfo) -> String {
         let request = facts.requestID.isEmpty ? "" : ",\"request_id\":\"\(self.escaped(facts.requestID, for: .json))\""
         return """
             {"type":"about:blank","title":"\(facts.phrase)","status":\(facts.status),"time":"\(facts.time)"\(request)}
@@ -23,13 +23,13 @@ package enum UsualPage {
     /// A self-contained HTML page.
     ///
     /// Its footer has the details that a user can quote to support.
-    private static func page(_ facts: ErrorFacts) -> String {
+    private static func page(_ facts: ErrorResponseInfo) -> String {
         let (title, advice) = self.words(for: facts.status)
         return self.page(facts, title: title, advice: advice, link: nil)
     }
 
     /// Renders the page with custom wording and an optional link to a next step.
-    package static func page(_ facts: ErrorFacts, title: String, advice: String, link: (text: String, target: String)?)
+    package static func page(_ facts: ErrorResponseInfo, title: String, advice: String, link: (text: String, target: String)?)
         -> String
     {
         let anchor = link.map { " <a href=\"\(self.escaped($0.target, for: .markup))\">\($0.text)</a>" } ?? ""
@@ -81,7 +81,7 @@ package enum UsualPage {
         }
     }
 
-    private static func escaped(_ text: String, for place: TemplatePlace) -> String {
+    private static func escaped(_ text: String, for place: EscapingContext) -> String {
         var output: [UInt8] = []
         place.write(text.utf8, .text, to: &output)
         return String(decoding: output, as: UTF8.self)

@@ -4,10 +4,10 @@ package import Base
 import HTTPWire
 
 /// The request attribute from which a hash key is computed; ``none`` if no hash is needed.
-package enum HashSource: Sendable {
+package enum HashKeySource: Sendable {
     case none
     case clientAddress
-    case header(RequestField)
+    case header(RequestHeaderLookup)
     case cookie([UInt8])
     case path
     case template(CompiledTemplate)
@@ -16,7 +16,7 @@ package enum HashSource: Sendable {
         self =
             switch key {
             case .clientIP: .clientAddress
-            case .header(let name): .header(RequestField(name))
+            case .header(let name): .header(RequestHeaderLookup(name))
             case .cookie(let name): .cookie(Array(name.utf8))
             case .path: .path
             // Validation guarantees that the template contains a variable.
@@ -25,7 +25,7 @@ package enum HashSource: Sendable {
     }
 }
 
-extension HashSource {
+extension HashKeySource {
     /// The request's hash key.
     ///
     /// Falls back to the client address if the header or cookie is missing or the template is empty.

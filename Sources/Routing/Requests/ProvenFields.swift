@@ -1,23 +1,23 @@
 package import HTTPWire
 
 /// The identity headers derived from a credential, prepared once for all requests that present it.
-package final class ProvenLines: Sendable {
+package final class IdentityHeaderLines: Sendable {
     package typealias Line = (name: String, value: [UInt8])
 
-    package static let none = ProvenLines([])
+    package static let none = IdentityHeaderLines([])
 
     package let all: [Line]
     /// The headers with normalized names, for matching.
-    fileprivate let values: [(name: FieldNames, value: [UInt8])]
+    fileprivate let values: [(name: HeaderNameSet, value: [UInt8])]
     /// The edits that add the headers to a request.
-    package let changes: HeadChanges
+    package let changes: HeaderEdits
     /// The same edits, for a request with no other changes.
     package let onlyChanges: RequestChanges
 
     package init(_ all: [Line]) {
         self.all = all
-        self.values = all.map { (FieldNames([$0.name]), $0.value) }
-        self.changes = HeadChanges(nil, dropping: all.map(\.name), adding: all)
+        self.values = all.map { (HeaderNameSet([$0.name]), $0.value) }
+        self.changes = HeaderEdits(nil, dropping: all.map(\.name), adding: all)
         self.onlyChanges = RequestChanges(nil, followedBy: self.changes)
     }
 }
@@ -26,17 +26,17 @@ package final class ProvenLines: Sendable {
 ///
 /// Client-supplied values are ignored: the headers are empty before authentication and hold its results afterwards.
 /// Confined to one event loop.
-package final class ProvenFields {
+package final class IdentityHeaders {
     /// The header names whose client-supplied values are ignored.
-    package let names: FieldNames
+    package let names: HeaderNameSet
     /// The headers set by authentication.
-    package let lines: ProvenLines
+    package let lines: IdentityHeaderLines
     /// The names being watched by ``isRead(for:by:)``.
-    private var awaited: FieldNames?
+    private var awaited: HeaderNameSet?
     private var isAsked = false
 
     /// Creates the empty state before authentication.
-    package init(_ names: FieldNames) {
+    package init(_ names: HeaderNameSet) {
         self.names = names
         self.lines = .none
     }
@@ -47,7 +47,7 @@ package final class ProvenFields {
     ///   - previous: The earlier state, if any.
     ///   - names: All header names that this authentication can set.
     ///   - lines: The headers that it did set.
-    package init(_ former: ProvenFields?, proving names: FieldNames, _ lines: ProvenLines) {
+    package init(_ former: IdentityHeaders?, proving names: HeaderNameSet, _ lines: IdentityHeaderLines) {
         self.names = former?.names.union(names) ?? names
         self.lines = lines
     }
@@ -60,7 +60,7 @@ package final class ProvenFields {
     }
 
     /// Runs `body` and returns whether it read any of the named headers, which authentication has yet to set.
-    func isAsked(for names: FieldNames, by look: () -> Void) -> Bool {
+    func isAsked(for names: HeaderNameSet, by look: () -> Void) -> Bool {
         (self.awaited, self.isAsked) = (names, false)
         look()
         self.awaited = nil

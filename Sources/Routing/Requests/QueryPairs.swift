@@ -39,8 +39,8 @@ package struct QueryPairs {
     {
         var pairs = self
         while let pair = pairs.next() {
-            if QueryText.withDecoded(pair.name, { $0.elementsEqual(name) }) {
-                return QueryText.withDecoded(pair.value, body)
+            if QueryEncoding.withDecoded(pair.name, { $0.elementsEqual(name) }) {
+                return QueryEncoding.withDecoded(pair.value, body)
             }
         }
         return body(nil)
@@ -50,7 +50,7 @@ package struct QueryPairs {
     package func text(without dropped: Set<[UInt8]>) -> [UInt8] {
         var (pairs, text): (Self, [UInt8]) = (self, [])
         while let pair = pairs.next() {
-            if QueryText.withDecoded(pair.name, { dropped.contains(Array($0)) }) { continue }
+            if QueryEncoding.withDecoded(pair.name, { dropped.contains(Array($0)) }) { continue }
             if !text.isEmpty { text.append(UInt8(ascii: "&")) }
             text += pair.whole
         }
@@ -61,7 +61,7 @@ package struct QueryPairs {
 /// Decodes names and values of a query as in forms (WHATWG URL standard, section 5.1): `+` is a space, and `%41` an `A`.
 ///
 /// A broken escape stays as it is, as in browsers and most frameworks.
-enum QueryText {
+enum QueryEncoding {
     static func hasEscapes(_ text: UnsafeRawBufferPointer) -> Bool {
         text.contains { $0 == UInt8(ascii: "%") || $0 == UInt8(ascii: "+") }
     }

@@ -4,14 +4,14 @@ import HTTPWire
 ///
 /// For an untrusted client, `X-Forwarded-For` and similar headers have the values that the proxy generates. Identity
 /// headers have the values set by authentication.
-package struct RequestField: Sendable {
+package struct RequestHeaderLookup: Sendable {
     /// The lowercase header name.
     private let name: [UInt8]
-    private let known: KnownField
+    private let known: KnownHeader
 
     package init(_ name: String) {
         self.name = Array(name.lowercased().utf8)
-        self.known = self.name.withUnsafeBytes { KnownField($0) }
+        self.known = self.name.withUnsafeBytes { KnownHeader($0) }
     }
 
     /// Calls `body` with the header's first value, or with nil if it is absent.

@@ -1,7 +1,7 @@
 /// Assigns indices to the cookies, query parameters and body fields that routes read, while routes are compiled.
 ///
 /// Conditions on the same attribute share an index.
-struct PlaceBook {
+struct RequestAttributeRegistry {
     fileprivate private(set) var cookies: [[UInt8]: Int] = [:]
     fileprivate private(set) var parameters: [[UInt8]: Int] = [:]
     fileprivate private(set) var formFields: [[UInt8]: Int] = [:]
@@ -25,19 +25,19 @@ struct PlaceBook {
 }
 
 /// All request attributes that a listener's routes read, so that a request is parsed once for all of them.
-final class RequestPlaces: Sendable {
-    let cookies: ByteTable
-    let parameters: ByteTable
-    let formFields: ByteTable
+final class RequestAttributeIndex: Sendable {
+    let cookies: ByteStringTable
+    let parameters: ByteStringTable
+    let formFields: ByteStringTable
     /// The JSON pointers into request bodies.
-    let pointers: PointerTree
+    let pointers: JSONPointerTree
 
     /// Builds lookup tables for the registered attributes.
-    init(_ book: PlaceBook) {
-        self.cookies = ByteTable(book.cookies)
-        self.parameters = ByteTable(book.parameters)
-        self.formFields = ByteTable(book.formFields)
-        self.pointers = PointerTree(book.pointers)
+    init(_ book: RequestAttributeRegistry) {
+        self.cookies = ByteStringTable(book.cookies)
+        self.parameters = ByteStringTable(book.parameters)
+        self.formFields = ByteStringTable(book.formFields)
+        self.pointers = JSONPointerTree(book.pointers)
     }
 
     /// Whether no route reads any attribute.

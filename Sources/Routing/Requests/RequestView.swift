@@ -21,9 +21,9 @@ package struct RequestView {
     /// The trusted proxies, if one of them sent the request.
     package let proxies: AddressSet?
     /// The configured maps, if any.
-    package unowned(unsafe) let maps: LoopMaps?
+    package unowned(unsafe) let maps: MapEvaluator?
     /// The identity headers; nil if the listener has none.
-    package unowned(unsafe) let proven: ProvenFields?
+    package unowned(unsafe) let proven: IdentityHeaders?
 
     /// Creates a view of the last request that `parser` parsed.
     package init(
@@ -32,8 +32,8 @@ package struct RequestView {
         client: RequestClient = RequestClient(),
         identity: (any ClientIdentity)? = nil,
         proxies: AddressSet? = nil,
-        maps: LoopMaps? = nil,
-        proven: ProvenFields? = nil
+        maps: MapEvaluator? = nil,
+        proven: IdentityHeaders? = nil
     ) {
         self.parser = parser
         self.bytes = bytes
@@ -48,7 +48,7 @@ package struct RequestView {
     ///
     /// A trusted proxy may report one that differs from Host.
     package var askedHost: UnsafeRawBufferPointer {
-        self.proxies.flatMap { ForwardedClient.host(self.parser, in: self.bytes, trusted: $0) }
+        self.proxies.flatMap { ForwardedClientResolver.host(self.parser, in: self.bytes, trusted: $0) }
             ?? self.parser.request.authority.slice(of: self.bytes)
     }
 

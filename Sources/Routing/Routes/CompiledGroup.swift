@@ -2,7 +2,7 @@ package import ApusConfiguration
 import HTTPWire
 
 /// One of a listener's route groups (see `RouteGroup`), compiled into lookup tables.
-package final class CompiledGroup: Sendable {
+package final class CompiledRouteGroup: Sendable {
     /// The routes as configured.
     package let routes: [Route]
     /// All routes by host and path.
@@ -10,7 +10,7 @@ package final class CompiledGroup: Sendable {
     /// The routes' actions, indexed by ``RouteTarget/actions(_:group:)``.
     let actions: [RouteActions]
     /// The cookies, query parameters and body fields that the routes read.
-    let places: RequestPlaces
+    let places: RequestAttributeIndex
     /// The first route's target, if that route is unconditional.
     let targetOfAll: RouteTarget?
     // See `Router`.
@@ -25,11 +25,11 @@ package final class CompiledGroup: Sendable {
     /// With nil `limiters`, the routes have no client limits.
     ///
     /// - Throws: ``PageFault``, or ``RegularExpression/Failure`` for an unvalidated configuration.
-    package init(_ routes: [Route], group: Int, limiters: RateLimiterMaker?, prepared: inout PreparedRoutes) throws {
+    package init(_ routes: [Route], group: Int, limiters: LimiterFactory?, prepared: inout RouteSettingsCache) throws {
         var actions: [RouteActions] = []
-        var places = PlaceBook()
+        var places = RequestAttributeRegistry()
         let compiled = try routes.indices.map { index in
-            let (route, place) = (routes[index].withoutOtherPaths, RoutePlace(group: group, index: index))
+            let (route, place) = (routes[index].withoutOtherPaths, RouteLocation(group: group, index: index))
             if let pool = route.plainPool {
                 return try CompiledRoute(route, at: place, target: .pool(pool), places: &places)
             }
@@ -37,7 +37,7 @@ package final class CompiledGroup: Sendable {
             let target = RouteTarget.actions(Int32(actions.count - 1), group: Int32(group))
             return try CompiledRoute(route, at: place, target: target, places: &places)
         }
-        (self.routes, self.actions, self.places) = (routes, actions, RequestPlaces(places))
+        (self.routes, self.actions, self.places) = (routes, actions, RequestAttributeIndex(places))
         self.changesAnswers =
             actions.contains { $0.settings.responseChanges != nil } || routes.contains { $0.crossOrigin != nil }
         self.bodyLimit = compiled.compactMap { $0.body?.limit }.max() ?? 0
@@ -56,12 +56,12 @@ package final class CompiledGroup: Sendable {
     }
 
     /// The first route that matches a request with the normalized `path`.
-    func find(_ request: RequestView, path: UnsafeRawBufferPointer, body: RequestBodyView, budget: ScanBudget)
-        -> FoundRoute
+    func find(_ request: RequestView, path: UnsafeRawBufferPointer, body: RequestBodyView, budget: MatchBudget)
+        -> RouteMatchResult
     {
-        guard !self.routes.isEmpty else { return FoundRoute(target: .none) }
+        guard !self.routes.isEmpty else { return RouteMatchResult(target: .none) }
         let pattern = self.table.pattern(for: request.parser.request.host.slice(of: request.bytes))
-        let routed = RoutedRequest(request, path: path, body: body, budget: budget, places: self.places)
+        let routed = RouteMatchContext(request, path: path, body: body, budget: budget, places: self.places)
         return self.table.find(routed, under: pattern)
     }
 }

@@ -8,25 +8,25 @@ import HTTPWire
 final class CompiledRoute: @unchecked Sendable {
     /// A condition on one header, cookie or map.
     struct ValueCondition: Sendable {
-        enum Place: Sendable {
-            case header(RequestField)
+        enum Source: Sendable {
+            case header(RequestHeaderLookup)
             /// A cookie, by its index in ``RequestPlaces``.
             case cookie(Int)
             case map(CompiledTemplate)
         }
 
-        enum Test: Sendable {
+        enum ValueMatcher: Sendable {
             case exact([UInt8])
             case prefix([UInt8])
             case regex(RegularExpression)
             case present(Bool)
         }
 
-        let place: Place
-        let test: Test
+        let place: Source
+        let test: ValueMatcher
     }
 
-    enum PathTest: Sendable {
+    enum PathMatcher: Sendable {
         case any
         case exact([UInt8])
         /// A prefix without a trailing slash; empty for `/`.
@@ -35,14 +35,14 @@ final class CompiledRoute: @unchecked Sendable {
     }
 
     let target: RouteTarget
-    let place: RoutePlace
+    let place: RouteLocation
     /// Skips the route for TLS clients if true, and for plaintext clients if false.
     ///
     /// This prevents a redirect loop for clients that already use the target scheme.
     let sparesSecure: Bool?
     /// The client address condition; nil matches every client.
     @Boxed private(set) var client: ClientCondition?
-    let path: PathTest
+    let path: PathMatcher
     /// The method names; empty matches all.
     let methods: [[UInt8]]
     let values: [ValueCondition]
@@ -50,16 +50,16 @@ final class CompiledRoute: @unchecked Sendable {
     /// The templated pool name, if any.
     ///
     /// The route matches only if that pool exists.
-    @Boxed private(set) var pool: NamedPool?
+    @Boxed private(set) var pool: DynamicPoolSelector?
     /// The identity headers whose values are only known after the route is chosen.
-    let provenNames: FieldNames
+    let provenNames: HeaderNameSet
     /// The body condition, if any.
     ///
     /// It is evaluated last.
     @Boxed private(set) var body: BodyCondition?
 
     /// Compiles a route and registers the request attributes that it reads.
-    init(_ route: Route, at place: RoutePlace, target: RouteTarget, places: inout PlaceBook) throws {
+    init(_ route: Route, at place: RouteLocation, target: RouteTarget, places: inout RequestAttributeRegistry) throws {
         self.target = target
         self.place = place
         self.sparesSecure = route.schemeItLeadsTo.map { $0 == "https" }
@@ -74,19 +74,19 @@ final class CompiledRoute: @unchecked Sendable {
             }
         self.methods = route.match.methods.map { Array($0.utf8) }
         self.values =
-            try route.match.headers.map { try Self.condition(.header(RequestField($0.name)), $0.value) }
+            try route.match.headers.map { try Self.condition(.header(RequestHeaderLookup($0.name)), $0.value) }
             + route.match.cookies.map { try Self.condition(.cookie(places.cookie($0.name)), $0.value) }
             + route.match.maps.compactMap { condition in
                 try CompiledTemplate("${map:\(condition.name)}", for: .text)
                     .map { try Self.condition(.map($0), condition.value) }
             }
-        self.pool = if case .named(let text, let pools) = route.target { NamedPool(text, pools: pools) } else { nil }
-        self.provenNames = FieldNames(route.authentication?.identityHeaders ?? [])
+        self.pool = if case .named(let text, let pools) = route.target { DynamicPoolSelector(text, pools: pools) } else { nil }
+        self.provenNames = HeaderNameSet(route.authentication?.identityHeaders ?? [])
         self.query = try route.match.query.map { try QueryCondition($0, &places) }
     }
 
-    private static func condition(_ place: ValueCondition.Place, _ value: Route.Value) throws -> ValueCondition {
-        let test: ValueCondition.Test =
+    private static func condition(_ place: ValueCondition.Source, _ value: Route.Value) throws -> ValueCondition {
+        let test: ValueCondition.ValueMatcher =
             switch value {
             case .exact(let text): .exact(Array(text.utf8))
             case .prefix(let text): .prefix(Array(text.utf8))
@@ -97,22 +97,22 @@ final class CompiledRoute: @unchecked Sendable {
     }
 
     /// Whether all conditions except host and body match.
-    func matches(_ request: RoutedRequest) -> Bool {
+    func matches(_ request: RouteMatchContext) -> Bool {
         self.matchesPath(request) && self.matchesRest(request)
     }
 
     /// Checks the body condition after all others have matched; nil if it fails.
-    func find(_ request: RoutedRequest) -> FoundRoute? {
-        guard let condition = self.body else { return FoundRoute(target: self.target, place: self.place) }
+    func find(_ request: RouteMatchContext) -> RouteMatchResult? {
+        guard let condition = self.body else { return RouteMatchResult(target: self.target, place: self.place) }
         switch condition.verdict(request) {
-        case .matches: return FoundRoute(target: self.target, place: self.place)
+        case .matches: return RouteMatchResult(target: self.target, place: self.place)
         case .fails: return nil
-        case .unknown: return FoundRoute(target: .body)
+        case .unknown: return RouteMatchResult(target: .body)
         }
     }
 
     /// Whether the conditions other than host, path and body hold.
-    private func matchesRest(_ request: RoutedRequest) -> Bool {
+    private func matchesRest(_ request: RouteMatchContext) -> Bool {
         if let client = self.client, !client.matches(request.client.address) { return false }
         if !self.methods.isEmpty {
             let method = request.parser.request.methodName.slice(of: request.bytes)
@@ -128,7 +128,7 @@ final class CompiledRoute: @unchecked Sendable {
         return request.proven?.isAsked(for: self.provenNames) { _ = pool.index(for: request) } == true
     }
 
-    private func matchesPath(_ request: RoutedRequest) -> Bool {
+    private func matchesPath(_ request: RouteMatchContext) -> Bool {
         let path = request.path
         return switch self.path {
         case .any: true
@@ -145,7 +145,7 @@ extension CompiledRoute.ValueCondition {
     /// Whether the request's value matches.
     ///
     /// A repeated header matches if any occurrence does.
-    func matches(_ request: RoutedRequest) -> Bool {
+    func matches(_ request: RouteMatchContext) -> Bool {
         switch self.place {
         case .header(let field):
             guard request.allowsLook(at: request.parser.fieldCount) else { return false }
@@ -164,7 +164,7 @@ extension CompiledRoute.ValueCondition {
         }
     }
 
-    private func matches(_ value: UnsafeRawBufferPointer?, _ request: RoutedRequest) -> Bool {
+    private func matches(_ value: UnsafeRawBufferPointer?, _ request: RouteMatchContext) -> Bool {
         guard let value else {
             if case .present(false) = self.test { return true }
             return false
@@ -182,7 +182,7 @@ extension RegularExpression {
     /// Matches a value from the request head.
     ///
     /// If the budget is exceeded, flags the request for rejection.
-    func matches(_ value: UnsafeRawBufferPointer, inHeadOf request: RoutedRequest) -> Bool {
+    func matches(_ value: UnsafeRawBufferPointer, inHeadOf request: RouteMatchContext) -> Bool {
         guard let isMatch = self.matches(value, within: request.budget) else {
             request.budget.leavesHeadUnclear = true
             return false

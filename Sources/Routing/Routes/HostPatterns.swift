@@ -13,9 +13,9 @@ struct HostPatterns: Sendable {
     /// For each pattern, the next wider one that has routes, if any.
     private let wider: [Int?]
     /// Pattern indices by exact host name.
-    private let exact: ByteTable
+    private let exact: ByteStringTable
     /// Pattern indices by the suffix after `*.`.
-    private let wildcards: ByteTable
+    private let wildcards: ByteStringTable
 
     /// Assigns an index to each pattern.
     ///
@@ -47,8 +47,8 @@ struct HostPatterns: Sendable {
             }
         }
         self.wider = wider
-        self.exact = ByteTable(exact)
-        self.wildcards = ByteTable(wildcards)
+        self.exact = ByteStringTable(exact)
+        self.wildcards = ByteStringTable(wildcards)
     }
 
     /// The most specific wildcard that covers a pattern.

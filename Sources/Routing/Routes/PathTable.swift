@@ -5,13 +5,13 @@
 struct PathTable: Sendable {
     /// Route list indices, by path.
     final class Paths: Sendable {
-        let exact: ByteTable
+        let exact: ByteStringTable
         /// The lists by prefix, without the trailing slash.
-        let prefixes: ByteTable
+        let prefixes: ByteStringTable
         /// The highest number of slashes in a prefix; -1 if there are no prefixes.
         let depthMax: Int
 
-        init(exact: ByteTable, prefixes: ByteTable, depthMax: Int) {
+        init(exact: ByteStringTable, prefixes: ByteStringTable, depthMax: Int) {
             self.exact = exact
             self.prefixes = prefixes
             self.depthMax = depthMax
@@ -33,7 +33,7 @@ struct PathTable: Sendable {
     var listMax: Int { 1 + (self.paths.map { $0.depthMax + 2 } ?? 0) }
 
     /// Indexes the routes at the ascending `indices`, storing the resulting lists in `lists`.
-    init(_ indices: [Int], of routes: [CompiledRoute], _ lists: inout RouteLists) {
+    init(_ indices: [Int], of routes: [CompiledRoute], _ lists: inout RouteIndexLists) {
         guard indices.count > Self.walkedMax else {
             self.always = lists.add(indices)
             self.paths = nil
@@ -59,8 +59,8 @@ struct PathTable: Sendable {
         }
         self.always = lists.add(always)
         self.paths = Paths(
-            exact: ByteTable(exact.mapValues { lists.add($0) }),
-            prefixes: ByteTable(prefixes.mapValues { lists.add($0) }),
+            exact: ByteStringTable(exact.mapValues { lists.add($0) }),
+            prefixes: ByteStringTable(prefixes.mapValues { lists.add($0) }),
             depthMax: depthMax
         )
     }

@@ -9,7 +9,7 @@ struct RouteIndex: Sendable {
     private let tables: [PathTable]
     /// For each host pattern, the maximum number of lists that a path can select, including wider patterns.
     private let listMax: [Int]
-    private let lists: RouteLists
+    private let lists: RouteIndexLists
 
     /// The number of entries: one per route and host, and one per route without a host.
     var count: Int { self.lists.count }
@@ -20,7 +20,7 @@ struct RouteIndex: Sendable {
     init(_ routes: [CompiledRoute], hosts: [[Route.Host]]) {
         var indices: [[Int]] = []
         let patterns = HostPatterns(hosts, routes: &indices)
-        var lists = RouteLists()
+        var lists = RouteIndexLists()
         let tables = indices.map { PathTable($0, of: routes, &lists) }
         self.listMax = tables.indices.map { pattern in
             var count = 0
@@ -37,23 +37,23 @@ struct RouteIndex: Sendable {
     func pattern(for host: UnsafeRawBufferPointer) -> Int { self.hosts.narrowest(for: host) }
 
     /// The first matching route of a host pattern or any wider one.
-    func find(_ request: RoutedRequest, under pattern: Int) -> FoundRoute {
-        withUnsafeTemporaryAllocation(of: RouteLists.Walk.Rest.self, capacity: self.listMax[pattern]) { memory in
-            var walk = RouteLists.Walk(in: memory)
+    func find(_ request: RouteMatchContext, under pattern: Int) -> RouteMatchResult {
+        withUnsafeTemporaryAllocation(of: RouteIndexLists.MergeIterator.Cursor.self, capacity: self.listMax[pattern]) { memory in
+            var walk = RouteIndexLists.MergeIterator(in: memory)
             self.addLists(for: request.path, under: pattern, to: &walk)
             while let index = walk.next(of: self.lists) {
                 let route = self.routes[index]
                 guard route.sparesSecure != request.client.isSecure, route.matches(request) else { continue }
                 if let found = route.find(request) { return found }
             }
-            return FoundRoute(target: .none)
+            return RouteMatchResult(target: .none)
         }
     }
 
     /// Adds every candidate list for a path.
     ///
     /// Each prefix is hashed once for all patterns.
-    private func addLists(for path: UnsafeRawBufferPointer, under pattern: Int, to walk: inout RouteLists.Walk) {
+    private func addLists(for path: UnsafeRawBufferPointer, under pattern: Int, to walk: inout RouteIndexLists.MergeIterator) {
         var (hasExact, depthMax) = (false, -1)
         self.hosts.forEach(from: pattern) { pattern in
             walk.add(self.tables[pattern].always, of: self.lists)
@@ -61,18 +61,18 @@ struct RouteIndex: Sendable {
             hasExact = hasExact || !paths.exact.isEmpty
             depthMax = max(depthMax, paths.depthMax)
         }
-        func add(_ key: ByteTable.Key, _ table: (PathTable.Paths) -> ByteTable) {
+        func add(_ key: ByteStringTable.Key, _ table: (PathTable.Paths) -> ByteStringTable) {
             self.hosts.forEach(from: pattern) { pattern in
                 guard let list = self.tables[pattern].paths.flatMap({ table($0).value(of: key) }) else { return }
                 walk.add(list, of: self.lists)
             }
         }
-        if hasExact { add(ByteTable.Key(path)) { $0.exact } }
+        if hasExact { add(ByteStringTable.Key(path)) { $0.exact } }
         guard depthMax >= 0, path.first == UInt8(ascii: "/") else { return }
         var depth = 0
         // The prefix `/` is the empty key, found at the first slash.
         for end in 0...path.count where end == path.count || path[end] == UInt8(ascii: "/") {
-            add(ByteTable.Key(UnsafeRawBufferPointer(rebasing: path[..<end]))) { $0.prefixes }
+            add(ByteStringTable.Key(UnsafeRawBufferPointer(rebasing: path[..<end]))) { $0.prefixes }
             depth += 1
             if depth > depthMax { break }
         }

@@ -1,5 +1,5 @@
 /// Sorted lists of route indices.
-struct RouteLists: Sendable {
+struct RouteIndexLists: Sendable {
     /// All lists, concatenated.
     private var indices: [Int] = []
     private var ranges: [Range<Int>] = []
@@ -16,35 +16,35 @@ struct RouteLists: Sendable {
     }
 
     /// Iterates over several lists in merged order.
-    struct Walk {
+    struct MergeIterator {
         /// The unread range of one list.
-        struct Rest {
+        struct Cursor {
             var start: Int
             let end: Int
         }
 
         /// One cursor per list; only the first ``count`` are initialized.
-        private let rests: UnsafeMutableBufferPointer<Rest>
+        private let rests: UnsafeMutableBufferPointer<Cursor>
         private var count = 0
         private var last = -1
 
         /// Creates an empty iterator.
         ///
         /// `memory` must have room for every list that will be added.
-        init(in memory: UnsafeMutableBufferPointer<Rest>) { self.rests = memory }
+        init(in memory: UnsafeMutableBufferPointer<Cursor>) { self.rests = memory }
 
         /// Adds a list.
         ///
         /// Must be called before iteration starts.
-        mutating func add(_ list: Int, of lists: RouteLists) {
+        mutating func add(_ list: Int, of lists: RouteIndexLists) {
             let range = lists.ranges[list]
             guard !range.isEmpty else { return }
-            self.rests.initializeElement(at: self.count, to: Rest(start: range.lowerBound, end: range.upperBound))
+            self.rests.initializeElement(at: self.count, to: Cursor(start: range.lowerBound, end: range.upperBound))
             self.count += 1
         }
 
         /// Returns the next route index without duplicates, or nil at the end.
-        mutating func next(of lists: RouteLists) -> Int? {
+        mutating func next(of lists: RouteIndexLists) -> Int? {
             var next = Int.max
             for list in 0..<self.count {
                 var start = self.rests[list].start

@@ -18,7 +18,7 @@ package enum RouteTarget: Equatable, BitwiseCopyable {
 }
 
 /// Identifies a route within a listener.
-package struct RoutePlace: BitwiseCopyable {
+package struct RouteLocation: BitwiseCopyable {
     /// The index in ``Router/groups``.
     package var group: Int
     /// The route's index within the group.
@@ -26,10 +26,10 @@ package struct RoutePlace: BitwiseCopyable {
 }
 
 /// The target that the router selected and the route it belongs to.
-package struct FoundRoute: BitwiseCopyable {
+package struct RouteMatchResult: BitwiseCopyable {
     package var target: RouteTarget
     /// The matched route; valid only if `isMatch`.
-    package var place = RoutePlace(group: 0, index: 0)
+    package var place = RouteLocation(group: 0, index: 0)
 
     package var isMatch: Bool {
         switch self.target {

@@ -3,14 +3,14 @@ import HTTPWire
 /// A request during route matching.
 ///
 /// Must not outlive the routing call.
-struct RoutedRequest {
+struct RouteMatchContext {
     let view: RequestView
     /// The normalized path; see ``RequestPath``.
     let path: UnsafeRawBufferPointer
     let body: RequestBodyView
     /// The request's remaining matching budget.
-    let budget: ScanBudget
-    private let ownReading: RequestReading?
+    let budget: MatchBudget
+    private let ownReading: RequestAttributeCache?
 
     /// Creates a context.
     ///
@@ -19,14 +19,14 @@ struct RoutedRequest {
         _ view: RequestView,
         path: UnsafeRawBufferPointer,
         body: RequestBodyView,
-        budget: ScanBudget,
-        places: RequestPlaces
+        budget: MatchBudget,
+        places: RequestAttributeIndex
     ) {
         self.view = view
         self.path = path
         self.body = body
         self.budget = budget
-        self.ownReading = places.isEmpty ? nil : RequestReading(places)
+        self.ownReading = places.isEmpty ? nil : RequestAttributeCache(places)
     }
 
     var parser: HeadParser { self.view.parser }
@@ -36,7 +36,7 @@ struct RoutedRequest {
     /// The parsed attribute values.
     ///
     /// Only conditions that registered an attribute may access this.
-    var reading: RequestReading {
+    var reading: RequestAttributeCache {
         guard let reading = self.ownReading else { preconditionFailure("request attribute was not registered") }
         return reading
     }

@@ -8,7 +8,7 @@ package final class Router: Sendable {
     /// The route groups.
     ///
     /// The first holds the routes from the configuration file.
-    package let groups: [CompiledGroup]
+    package let groups: [CompiledRouteGroup]
     /// The ordered group indices of each bucket (see `RouteGroup`); empty without added routes.
     private let buckets: [[Int]]
     /// Whether any route changes response headers.
@@ -20,7 +20,7 @@ package final class Router: Sendable {
     /// The maximum number of body bytes that any route reads.
     package let bodyLimit: Int
 
-    package init(groups: [CompiledGroup], buckets: [[Int]] = [], countsPaths: Bool) {
+    package init(groups: [CompiledRouteGroup], buckets: [[Int]] = [], countsPaths: Bool) {
         (self.groups, self.buckets, self.countsPaths) = (groups, buckets, countsPaths)
         self.changesAnswers = groups.contains { $0.changesAnswers }
         self.bodyLimit = groups.map(\.bodyLimit).max() ?? 0
@@ -30,8 +30,8 @@ package final class Router: Sendable {
 
     /// Compiles routes without client limits or listener response settings.
     package convenience init(_ routes: [Route], countsPaths: Bool = false) throws {
-        var prepared = PreparedRoutes(answers: .defaults, shelf: PageShelf())
-        let group = try CompiledGroup(routes, group: 0, limiters: nil, prepared: &prepared)
+        var prepared = RouteSettingsCache(answers: .defaults, shelf: ErrorPageCache())
+        let group = try CompiledRouteGroup(routes, group: 0, limiters: nil, prepared: &prepared)
         self.init(groups: [group], countsPaths: countsPaths)
     }
 
@@ -42,7 +42,7 @@ package final class Router: Sendable {
     package func target(
         for request: RequestView,
         body: RequestBodyView,
-        budget: ScanBudget = ScanBudget(),
+        budget: MatchBudget = MatchBudget(),
         skipsHost: Bool = false
     ) -> RouteTarget {
         self.find(request, body: body, budget: budget, skipsHost: skipsHost).target
@@ -59,10 +59,10 @@ package final class Router: Sendable {
     package func find(
         _ request: RequestView,
         body: RequestBodyView,
-        budget: ScanBudget,
+        budget: MatchBudget,
         skipsHost: Bool = false
-    ) -> FoundRoute {
-        if let target = self.onlyTarget { return FoundRoute(target: target) }
+    ) -> RouteMatchResult {
+        if let target = self.onlyTarget { return RouteMatchResult(target: target) }
         let path = skipsHost ? RequestPath.behindHost(request.path) : request.path
         return self.withComparedPath(path, of: request) { path in
             var found = self.groups[0].find(request, path: path, body: body, budget: budget)
@@ -76,7 +76,7 @@ package final class Router: Sendable {
                 search(RouteGroup.bucket(ofHost: request.parser.request.host.slice(of: request.bytes)))
                 search(RouteGroup.widerBucket)
             }
-            return budget.leavesHeadUnclear ? FoundRoute(target: .unclear) : found
+            return budget.leavesHeadUnclear ? RouteMatchResult(target: .unclear) : found
         }
     }
 
@@ -102,12 +102,12 @@ package final class Router: Sendable {
     private func withComparedPath(
         _ path: UnsafeRawBufferPointer,
         of request: RequestView,
-        _ find: (UnsafeRawBufferPointer) -> FoundRoute
-    ) -> FoundRoute {
+        _ find: (UnsafeRawBufferPointer) -> RouteMatchResult
+    ) -> RouteMatchResult {
         guard self.looksAtPath, !RequestPath.isPlain(path), self.dependsOnPath(of: request) else { return find(path) }
-        if DotSegments.occur(in: path) { return FoundRoute(target: .unresolved) }
+        if DotSegments.occur(in: path) { return RouteMatchResult(target: .unresolved) }
         return withUnsafeTemporaryAllocation(byteCount: path.count, alignment: 1) { compared in
-            guard let length = RequestPath.write(path, into: compared) else { return FoundRoute(target: .unclear) }
+            guard let length = RequestPath.write(path, into: compared) else { return RouteMatchResult(target: .unclear) }
             return find(UnsafeRawBufferPointer(rebasing: compared[..<length]))
         }
     }

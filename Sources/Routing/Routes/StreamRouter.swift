@@ -5,7 +5,7 @@ package import HTTPWire
 /// The routes of a TCP listener.
 ///
 /// The first match wins.
-package struct StreamRouter: Sendable {
+package struct TCPRouter: Sendable {
     /// Whether any route depends on the ClientHello; see ``needsHello(of:)``.
     package let looksAtHello: Bool
     /// Indices of all pools that routes lead to.
@@ -15,12 +15,12 @@ package struct StreamRouter: Sendable {
     private let clients: [ClientCondition?]
     private let names: HostPatterns
     /// The route indices of each SNI pattern.
-    let lists: RouteLists
+    let lists: RouteIndexLists
 
     package init(_ routes: [StreamRoute]) {
         var indices: [[Int]] = []
         self.names = HostPatterns(routes.map(\.names), routes: &indices)
-        var lists = RouteLists()
+        var lists = RouteIndexLists()
         for list in indices { _ = lists.add(list) }
         self.lists = lists
         self.routes = routes
@@ -41,8 +41,8 @@ package struct StreamRouter: Sendable {
         let pattern = name.withUTF8 { self.names.narrowest(for: UnsafeRawBufferPointer($0)) }
         var count = 0
         self.names.forEach(from: pattern) { _ in count += 1 }
-        return withUnsafeTemporaryAllocation(of: RouteLists.Walk.Rest.self, capacity: count) { memory in
-            var walk = RouteLists.Walk(in: memory)
+        return withUnsafeTemporaryAllocation(of: RouteIndexLists.MergeIterator.Cursor.self, capacity: count) { memory in
+            var walk = RouteIndexLists.MergeIterator(in: memory)
             self.names.forEach(from: pattern) { walk.add($0, of: self.lists) }
             while let index = walk.next(of: self.lists) {
                 guard self.clients[index]?.matches(client) != false,

@@ -4,7 +4,7 @@ import HTTPWire
 ///
 /// Paths are matched after decoding, but `group%2Fname` is one segment and `group/name` is two. Captures are therefore
 /// forwarded in their raw form.
-struct ComparedText {
+struct NormalizedText {
     private(set) var bytes: [UInt8] = []
     private var sent: [UInt8] = []
     /// Each byte's end offset in `raw`; nil if the two forms are identical.
@@ -64,11 +64,11 @@ struct ComparedText {
 /// The capture groups of a regex match.
 ///
 /// Group 0 is the whole match.
-struct MatchedGroups {
-    private let text: ComparedText
+struct RegexCaptures {
+    private let text: NormalizedText
     private let places: [Range<Int>]
 
-    init(_ places: [Range<Int>], in text: ComparedText) {
+    init(_ places: [Range<Int>], in text: NormalizedText) {
         self.text = text
         self.places = places
     }
@@ -76,8 +76,8 @@ struct MatchedGroups {
     /// Calls `body` with a capture in the form that `target` needs, or with nil if it is empty.
     func with(
         _ index: Int,
-        for target: TemplatePlace,
-        _ body: (UnsafeRawBufferPointer?, TemplatePlace.Kind) -> Void
+        for target: EscapingContext,
+        _ body: (UnsafeRawBufferPointer?, EscapingContext.Kind) -> Void
     ) {
         guard index < self.places.count else { return body(nil, .text) }
         let place = self.places[index]

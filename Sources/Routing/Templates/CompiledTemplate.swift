@@ -5,15 +5,15 @@ import Balancing
 package struct CompiledTemplate: Sendable {
     private enum Part: Sendable {
         case text([UInt8])
-        case value(Template.Value, fallback: [UInt8])
+        case value(Template.Variable, fallback: [UInt8])
     }
 
     private let parts: [Part]
-    private let place: TemplatePlace
+    private let place: EscapingContext
     let needsRequestID: Bool
 
     /// Compiles a template for an escaping context; nil if it has no variables.
-    package init?(_ text: String, for place: TemplatePlace) {
+    package init?(_ text: String, for place: EscapingContext) {
         let template = Template(text)
         guard template.hasValues else { return nil }
         self.place = place
@@ -39,7 +39,7 @@ package struct CompiledTemplate: Sendable {
     func write(_ values: TemplateValues, to output: inout [UInt8]) { self.write(values, for: self.place, to: &output) }
 
     /// Appends the expanded template, escaped for a different context.
-    func write(_ values: TemplateValues, for place: TemplatePlace, to output: inout [UInt8]) {
+    func write(_ values: TemplateValues, for place: EscapingContext, to output: inout [UInt8]) {
         for part in self.parts {
             switch part {
             case .text(let text): place.write(configured: text, to: &output)
@@ -66,8 +66,8 @@ package struct CompiledTemplate: Sendable {
     }
 
     /// Expands the template as regex input, like ``write(_:to:)`` without escaping.
-    func compared(_ values: TemplateValues) -> ComparedText {
-        var text = ComparedText()
+    func compared(_ values: TemplateValues) -> NormalizedText {
+        var text = NormalizedText()
         for part in self.parts {
             switch part {
             case .text(let configured): text.append(configured)

@@ -3,15 +3,15 @@ package import HTTPWire
 
 /// The compiled templates of a route whose settings use request variables.
 package final class RouteTemplates: Sendable {
-    package struct Written {
+    package struct Expansion {
         /// Whether the request must be rejected because the expanded host or path is invalid.
         package var isRefused = false
         /// The expanded request changes, which replace the route's static ones.
         package var requestChanges: RequestChanges?
         /// The expanded response header edits, which replace the route's static ones.
-        package var responseChanges: HeadChanges?
+        package var responseChanges: HeaderEdits?
         /// The response, if the route generates one itself.
-        package var answer: RouteAnswer?
+        package var answer: RouteResponse?
         /// The request ID, if any template uses it.
         package var requestID: String?
 
@@ -20,8 +20,8 @@ package final class RouteTemplates: Sendable {
 
     /// The configured route, which supplies the settings without variables.
     private let route: Route
-    private let requestFields: FieldTemplates?
-    private let responseFields: FieldTemplates?
+    private let requestFields: HeaderTemplates?
+    private let responseFields: HeaderTemplates?
     private let host: CompiledTemplate?
     private let path: CompiledTemplate?
     private let query: QueryRewrite?
@@ -36,10 +36,10 @@ package final class RouteTemplates: Sendable {
     /// Compiles a route's templates; nil if it has no variables and no query rewrite.
     init?(_ route: Route) {
         self.route = route
-        self.requestFields = FieldTemplates(route.requestHeaders)
-        self.responseFields = FieldTemplates(route.responseHeaders)
+        self.requestFields = HeaderTemplates(route.requestHeaders)
+        self.responseFields = HeaderTemplates(route.responseHeaders)
         var (host, path, query) = (route.rewrite.host, route.rewrite.path, route.rewrite.query)
-        var answer: Route.FixedAnswer?
+        var answer: Route.DirectResponse?
         switch route.target {
         case .pool, .split, .named: break
         case .redirect(let redirect): (host, path, query) = (redirect.host, redirect.path, redirect.query)
@@ -49,8 +49,8 @@ package final class RouteTemplates: Sendable {
         self.host = host.flatMap { CompiledTemplate($0, for: .host) }
         self.path = path.flatMap { CompiledTemplate($0.text, for: isRedirect ? .uri : .path) }
         self.query = query.map { QueryRewrite($0) }
-        self.body = answer.flatMap { CompiledTemplate($0.body, for: TemplatePlace(contentType: $0.contentType)) }
-        self.headers = answer?.headers.map { CompiledTemplate($0.value, for: TemplatePlace(field: $0.name)) } ?? []
+        self.body = answer.flatMap { CompiledTemplate($0.body, for: EscapingContext(contentType: $0.contentType)) }
+        self.headers = answer?.headers.map { CompiledTemplate($0.value, for: EscapingContext(field: $0.name)) } ?? []
         var all = ([self.host, self.path, self.body] + self.headers).compactMap(\.self) + (self.query?.templates ?? [])
         all += [self.requestFields, self.responseFields].flatMap { $0?.templates ?? [] }
         self.hasGroups = all.contains(where: \.hasGroups)
@@ -66,13 +66,13 @@ package final class RouteTemplates: Sendable {
     /// Expands the templates for a request.
     ///
     /// `requestID` is used only if ``needsRequestID`` is true.
-    package func write(_ request: RequestView, requestID: String) -> Written {
+    package func write(_ request: RequestView, requestID: String) -> Expansion {
         let groups = self.expression.map { expression in
-            let path = ComparedText(path: request.path)
-            return MatchedGroups(expression.groups(path.bytes), in: path)
+            let path = NormalizedText(path: request.path)
+            return RegexCaptures(expression.groups(path.bytes), in: path)
         }
         let values = TemplateValues(request: request, requestID: requestID).with(groups)
-        var written = Written()
+        var written = Expansion()
         if self.needsRequestID { written.requestID = requestID }
         // Expand these first, because a rejection response also gets these headers.
         written.responseChanges = self.responseFields?.changes(values)
@@ -83,7 +83,7 @@ package final class RouteTemplates: Sendable {
     /// Expands everything except response headers.
     ///
     /// Returns false if the host or path is invalid.
-    private func write(_ values: TemplateValues, into written: inout Written) -> Bool {
+    private func write(_ values: TemplateValues, into written: inout Expansion) -> Bool {
         var host = self.route.rewrite.host
         var path = self.route.rewrite.path
         if case .redirect(let redirect) = self.route.target { (host, path) = (redirect.host, redirect.path) }
@@ -105,7 +105,7 @@ package final class RouteTemplates: Sendable {
         case .redirect(var redirect):
             (redirect.host, redirect.path) = (host, path)
             if query != nil { redirect.stripsQuery = false }
-            written.answer = RedirectAnswer(redirect, match: self.route.match, query: query).answer(values.request)
+            written.answer = RedirectResponse(redirect, match: self.route.match, query: query).answer(values.request)
             return written.answer != nil
         case .respond(var fixed):
             // The fixed response is the fallback for missing files.
@@ -116,7 +116,7 @@ package final class RouteTemplates: Sendable {
             for (index, template) in self.headers.enumerated() {
                 if let template { fixed.headers[index].value = template.text(values) }
             }
-            written.answer = PreparedAnswer(fixed).answer
+            written.answer = PreparedResponse(fixed).answer
         }
         return true
     }
@@ -130,7 +130,7 @@ package final class RouteTemplates: Sendable {
     ) -> RequestChanges? {
         guard self.requestFields != nil || self.host != nil || self.path != nil || query != nil else { return nil }
         return RequestChanges(
-            fields: self.requestFields?.changes(values) ?? HeadChanges(self.route.requestHeaders),
+            fields: self.requestFields?.changes(values) ?? HeaderEdits(self.route.requestHeaders),
             host: host,
             path: path.map { PathRewrite($0, match: self.route.match) },
             prefix: self.route.strippedPrefix,
@@ -156,31 +156,31 @@ package final class RouteTemplates: Sendable {
     /// A redirect's host has no port.
     private static func isHost(_ text: String) -> Bool {
         // An escape may hide a slash.
-        !text.utf8.contains(UInt8(ascii: "%")) && Array(text.utf8).withUnsafeBytes { FieldText.isHost($0) }
+        !text.utf8.contains(UInt8(ascii: "%")) && Array(text.utf8).withUnsafeBytes { HeaderSyntax.isHost($0) }
     }
 }
 
 /// Header edits in which some values contain request variables.
-struct FieldTemplates: Sendable {
+struct HeaderTemplates: Sendable {
     private enum Line: Sendable {
         case fixed([UInt8])
         case template(name: [UInt8], CompiledTemplate)
     }
 
-    private let fixed: HeadChanges
+    private let fixed: HeaderEdits
     private let lines: [Line]
 
     /// Compiles the edits; nil if no value contains a variable.
     init?(_ changes: Route.HeaderChanges) {
         var hasTemplates = false
         self.lines = (changes.set + changes.add).map { line in
-            guard let template = CompiledTemplate(line.value, for: TemplatePlace(field: line.name)) else {
+            guard let template = CompiledTemplate(line.value, for: EscapingContext(field: line.name)) else {
                 return .fixed(Array("\(line.name): \(line.value)\r\n".utf8))
             }
             hasTemplates = true
             return .template(name: Array("\(line.name): ".utf8), template)
         }
-        guard hasTemplates, let fixed = HeadChanges(changes) else { return nil }
+        guard hasTemplates, let fixed = HeaderEdits(changes) else { return nil }
         self.fixed = fixed
     }
 
@@ -189,7 +189,7 @@ struct FieldTemplates: Sendable {
         self.lines.compactMap { if case .template(_, let template) = $0 { template } else { nil } }
     }
 
-    func changes(_ values: TemplateValues) -> HeadChanges {
+    func changes(_ values: TemplateValues) -> HeaderEdits {
         var written: [UInt8] = []
         for line in self.lines {
             switch line {
@@ -200,7 +200,7 @@ struct FieldTemplates: Sendable {
                 written += [0x0D, 0x0A]
             }
         }
-        return HeadChanges(self.fixed, lines: written)
+        return HeaderEdits(self.fixed, lines: written)
     }
 }
 
@@ -226,7 +226,7 @@ extension Route.PathChange {
     }
 }
 
-extension Route.FixedAnswer {
+extension Route.DirectResponse {
     fileprivate var contentType: String {
         self.headers.first { $0.name.lowercased() == "content-type" }?.value ?? "text/plain"
     }

@@ -1,7 +1,7 @@
 /// The context in which a template is used, which determines how variables are escaped.
 ///
 /// No value can terminate a line, string or tag, change the host, or escape from a path.
-package enum TemplatePlace: Sendable, Equatable {
+package enum EscapingContext: Sendable, Equatable {
     /// A header value.
     case field
     /// A `Set-Cookie` value, where a semicolon would start another attribute.

@@ -8,7 +8,7 @@ import HTTPWire
 package struct TemplateValues {
     let request: RequestView
     /// The captures of the route's regex, if any.
-    private var groups: MatchedGroups?
+    private var groups: RegexCaptures?
     /// The request ID, shared by all templates.
     private let requestID: String
     /// Whether the path variable yields the normalized path instead of the raw one.
@@ -21,7 +21,7 @@ package struct TemplateValues {
     }
 
     /// A copy with different captures.
-    func with(_ groups: MatchedGroups?) -> Self {
+    func with(_ groups: RegexCaptures?) -> Self {
         var values = self
         values.groups = groups
         return values
@@ -37,12 +37,12 @@ package struct TemplateValues {
 
     /// Calls `body` with a variable's value and encoding for use in `context`, or with nil if the request lacks it.
     package func with(
-        _ value: Template.Value,
-        for place: TemplatePlace = .text,
-        _ body: (UnsafeRawBufferPointer?, TemplatePlace.Kind) -> Void
+        _ value: Template.Variable,
+        for place: EscapingContext = .text,
+        _ body: (UnsafeRawBufferPointer?, EscapingContext.Kind) -> Void
     ) {
         let (parser, bytes, client) = (self.request.parser, self.request.bytes, self.request.client)
-        func text(_ text: String, _ kind: TemplatePlace.Kind = .word) {
+        func text(_ text: String, _ kind: EscapingContext.Kind = .word) {
             Array(text.utf8).withUnsafeBytes { body($0.isEmpty ? nil : $0, kind) }
         }
         switch value {
@@ -56,7 +56,7 @@ package struct TemplateValues {
         case .query: body(parser.request.query.isEmpty ? nil : parser.request.query.slice(of: bytes), .query)
         case .requestID: text(self.requestID)
         case .certificateSubject: text(self.request.identity?.subject ?? "", .text)
-        case .header(let name): RequestField(name).withFirst(in: self.request) { body($0, .text) }
+        case .header(let name): RequestHeaderLookup(name).withFirst(in: self.request) { body($0, .text) }
         case .cookie(let name):
             Array(name.utf8).withUnsafeBytes { name in
                 body(RequestValues.cookie(name, parser: parser, bytes: bytes), .text)

@@ -82,7 +82,7 @@ package struct TopTraffic: Packable, Sendable, Equatable {
 }
 
 /// The ``TopTraffic`` of each of the last few minutes.
-package struct TopMinutes: Packable, Sendable, Equatable {
+package struct TopTrafficHistory: Packable, Sendable, Equatable {
     package static let count = 5
     /// The maximum number of keys per table and minute.
     private static let kept = 1_000

@@ -40,7 +40,7 @@ struct BackendsCommand: ParsableCommand {
         }
 
         func run() throws {
-            let command = AdditionCommand(
+            let command = BackendListCommand(
                 pool: pool,
                 backend: address,
                 change: .add(weight: weight),
@@ -78,7 +78,7 @@ struct BackendsCommand: ParsableCommand {
         }
 
         func run() throws {
-            let command = AdditionCommand(
+            let command = BackendListCommand(
                 pool: pool,
                 backend: backend,
                 change: .remove,
@@ -107,7 +107,7 @@ struct BackendsCommand: ParsableCommand {
             if json {
                 Console.write(String(decoding: try admin.ask { try $0.get("/v1/additions") }, as: UTF8.self))
             } else {
-                for line in ReportText.additions(try admin.ask { try $0.additions() }) { Console.print(line) }
+                for line in ReportFormatter.additions(try admin.ask { try $0.additions() }) { Console.print(line) }
             }
         }
     }

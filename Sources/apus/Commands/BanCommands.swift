@@ -26,13 +26,13 @@ struct BanCommand: ParsableCommand {
 
     func run() throws {
         for client in clients {
-            var order = BanOrder(client: client, duration: duration?.duration ?? .seconds(3_600))
+            var order = BanRequest(client: client, duration: duration?.duration ?? .seconds(3_600))
             (order.limit, order.reason) = (limit, reason)
             let report = try admin.ask { try $0.send(order) }
             for ban in report.bans {
                 let change = ban.limit.map { "limited to \($0) requests a minute" } ?? "banned"
                 Console.print(
-                    "\(ban.client): \(change) for \(ReportText.uptime(seconds: (ban.until - ban.since).rounded()))"
+                    "\(ban.client): \(change) for \(ReportFormatter.uptime(seconds: (ban.until - ban.since).rounded()))"
                 )
             }
             report.warnUnlessKept()
@@ -54,9 +54,9 @@ struct UnbanCommand: ParsableCommand {
 
     func run() throws {
         for client in clients {
-            let report = try admin.ask { try $0.send(BanOrder(client: client, duration: nil)) }
+            let report = try admin.ask { try $0.send(BanRequest(client: client, duration: nil)) }
             let others = report.bans.map(\.client) + report.lists.map(\.name)
-            Console.print(PlainText.of("\(client): unbanned" + others.map { "; \($0) still applies" }.joined()))
+            Console.print(TextSanitizer.of("\(client): unbanned" + others.map { "; \($0) still applies" }.joined()))
             report.warnUnlessKept()
         }
     }
@@ -84,12 +84,12 @@ struct BansCommand: ParsableCommand {
         let path = AdminClient.bansPath(client: client, most: most)
         guard !json else { return Console.write(String(decoding: try admin.ask { try $0.get(path) }, as: UTF8.self)) }
         let report = try admin.ask { try $0.read(BansDocument.self, at: path) }
-        for line in ReportText.bans(report, now: Double(WallClock.milliseconds) / 1_000) { Console.print(line) }
+        for line in ReportFormatter.bans(report, now: Double(WallClock.milliseconds) / 1_000) { Console.print(line) }
     }
 }
 
 extension BansDocument {
     fileprivate func warnUnlessKept() {
-        if let notKept { Console.printError("apus: warning: change not saved to disk: \(PlainText.of(notKept))") }
+        if let notKept { Console.printError("apus: warning: change not saved to disk: \(TextSanitizer.of(notKept))") }
     }
 }

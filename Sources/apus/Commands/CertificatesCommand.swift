@@ -27,7 +27,7 @@ struct CertificatesCommand: ParsableCommand {
             if json {
                 Console.write(String(decoding: try admin.ask { try $0.get("/v1/certificates") }, as: UTF8.self))
             } else {
-                for line in ReportText.certificates(try admin.ask { try $0.certificates() }) { Console.print(line) }
+                for line in ReportFormatter.certificates(try admin.ask { try $0.certificates() }) { Console.print(line) }
             }
         }
     }

@@ -38,12 +38,12 @@ struct CheckCommand: AsyncParsableCommand {
     }
 
     /// The host's instances, from `--instance` or, for the packaged file, from the systemd units.
-    private var host: SharedHost {
+    private var host: HostInfo {
         // A file at another path may be meant for another host, or for a port that the old server still holds.
-        let ports = ListeningPorts(file: file.path, isStrict: file.isPackaged && !allowExpired)
-        guard instance != nil || file.isPackaged else { return SharedHost { ports.obstacle(at: $0, for: $1) } }
+        let ports = PortConflictChecker(file: file.path, isStrict: file.isPackaged && !allowExpired)
+        guard instance != nil || file.isPackaged else { return HostInfo { ports.obstacle(at: $0, for: $1) } }
         let units = SocketUnits()
-        var host = SharedHost(
+        var host = HostInfo(
             instances: instance ?? units.highestInstance,
             isFound: instance == nil,
             sockets: units.sockets

@@ -1,7 +1,7 @@
 import Control
 import Terminal
 
-extension CommandedBackend {
+extension BackendCommandResponse {
     /// Warns on stderr if the override was applied but not persisted.
     func warnIfNotKept() { Console.warnIfNotKept(self.notKept) }
 
@@ -12,7 +12,7 @@ extension CommandedBackend {
     }
 }
 
-extension CommandedAddition {
+extension BackendListResponse {
     /// Warns if the change was not persisted, or if some members are too old to apply it.
     func warn() {
         Console.warnIfNotKept(self.notKept)

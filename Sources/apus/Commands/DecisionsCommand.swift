@@ -4,11 +4,11 @@ import Control
 import Terminal
 
 /// `apus overrides`: lists and removes backend overrides.
-struct DecisionsCommand: ParsableCommand {
+struct OverridesCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "overrides",
         abstract: "List and remove backend overrides.",
-        subcommands: [List.self, TakeBack.self],
+        subcommands: [List.self, Remove.self],
         defaultSubcommand: List.self,
         aliases: ["decisions"]
     )
@@ -30,13 +30,13 @@ struct DecisionsCommand: ParsableCommand {
                 Console.write(String(decoding: try admin.ask { try $0.get("/v1/decisions") }, as: UTF8.self))
             } else {
                 let now = Double(WallClock.milliseconds) / 1_000
-                for line in ReportText.decisions(try admin.ask { try $0.decisions() }, now: now) { Console.print(line) }
+                for line in ReportFormatter.decisions(try admin.ask { try $0.decisions() }, now: now) { Console.print(line) }
             }
         }
     }
 
     /// `apus overrides remove`.
-    struct TakeBack: ParsableCommand {
+    struct Remove: ParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "remove",
             abstract: "Remove all overrides of the given backends, on every node.",

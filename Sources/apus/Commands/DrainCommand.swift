@@ -55,9 +55,9 @@ struct DrainCommand: ParsableCommand {
 
     private func waitUntilIdle() throws {
         let start = ContinuousClock.now
-        var drain = DrainWait()
+        var drain = DrainMonitor()
         var told: DrainProgress?
-        var sessions = SessionsOfMembers(target: target)
+        var sessions = StickySessionCounter(target: target)
         while true {
             let unheard = try admin.unheard(since: ContinuousClock.now - start)
             let pools = try admin.ask { try $0.pools() }
@@ -88,13 +88,13 @@ struct DrainCommand: ParsableCommand {
                     throw ExitStatus.failed
                 }
             }
-            usleep(DrainWait.pollMicroseconds)
+            usleep(DrainMonitor.pollMicroseconds)
         }
     }
 }
 
 /// Periodically fetches a drained backend's cluster-wide number of sticky sessions.
-private struct SessionsOfMembers {
+private struct StickySessionCounter {
     private static let pause = Duration.seconds(5)
 
     let target: BackendTarget

@@ -29,7 +29,7 @@ struct DrainProgress: Equatable {
     /// `now` is in Unix seconds.
     func text(now: Int) -> String {
         let until = self.end.map { end in
-            let rest = end > now ? " (in \(ReportText.uptime(seconds: Double(end - now))))" : ""
+            let rest = end > now ? " (in \(ReportFormatter.uptime(seconds: Double(end - now))))" : ""
             return "until \(Self.clock(end)) at the latest\(rest)"
         }
         guard self.keepsSessions else {

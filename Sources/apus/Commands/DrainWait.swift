@@ -5,7 +5,7 @@ import Statistics
 ///
 /// Both the drain and the in-flight counts take time to propagate, so the count must stay at zero for several times
 /// that delay. With sticky cookies, a backend keeps its clients until the pool's deadline.
-struct DrainWait {
+struct DrainMonitor {
     enum Outcome: Equatable {
         /// Requests are in flight, or were a moment ago.
         case waiting(inFlight: Int)
@@ -35,7 +35,7 @@ struct DrainWait {
     /// Processes one poll result.
     ///
     /// `backend` is nil if the pool no longer has it.
-    mutating func saw(_ backend: BackendReport?, unheard: Unheard = .nobody, now: Duration) -> Outcome {
+    mutating func saw(_ backend: BackendReport?, unheard: UnreachableMembers = .nobody, now: Duration) -> Outcome {
         guard let backend else { return .ended("is gone from the configuration") }
         guard backend.state == .draining else { return .ended("is not draining any more") }
         if follow(unheard) { idleSince = nil }
@@ -52,7 +52,7 @@ struct DrainWait {
     }
 
     /// Records the unreachable members, and returns whether any has rejoined since the last poll.
-    private mutating func follow(_ unheard: Unheard) -> Bool {
+    private mutating func follow(_ unheard: UnreachableMembers) -> Bool {
         let before = missing
         missing = (unheard.recent + unheard.old).map { $0.name ?? "" }
         guard before.contains(where: { !missing.contains($0) }) else { return false }

@@ -21,7 +21,7 @@ struct ImportCommand: ParsableCommand {
     var files: [String]
 
     @Option(name: .customLong("from"), help: "The format: nginx, haproxy or envoy (default: detected).")
-    var product: Product?
+    var product: SourceProduct?
 
     func run() throws {
         // For backward compatibility, an existing file named "ingress" is imported as a file.
@@ -30,7 +30,7 @@ struct ImportCommand: ParsableCommand {
         }
         // Relative paths in the files are resolved against the first file's directory.
         let paths = files.map { $0 == "-" ? "/dev/stdin" : $0 }
-        let importer = Importer(surroundings: HostSurroundings(), checkRegex: Node.validateRegularExpression)
+        let importer = Importer(surroundings: HostEnvironment(), checkRegex: Node.validateRegularExpression)
         let outcome: Importer.Outcome
         do throws(Importer.Failure) {
             outcome = try importer.outcome(of: paths, for: product, on: SocketUnits().packagedHost)
@@ -47,4 +47,4 @@ struct ImportCommand: ParsableCommand {
     }
 }
 
-extension Product: ExpressibleByArgument {}
+extension SourceProduct: ExpressibleByArgument {}

@@ -24,8 +24,8 @@ enum IngressImport {
         var review = IngressReview()
         var errors: [String] = []
         for path in paths.flatMap({ type(of: $0) == S_IFDIR ? manifests(in: $0) : [$0] }) {
-            do throws(FileFailure) {
-                let file = try NamedFile(path: path == "-" ? "/dev/stdin" : path, sizeMax: sizeMax)
+            do throws(FileReadError) {
+                let file = try FileContents(path: path == "-" ? "/dev/stdin" : path, sizeMax: sizeMax)
                 errors += review.read(file.bytes, file: path)
             } catch {
                 errors.append("\(path): error: \(error.text)")
@@ -33,9 +33,9 @@ enum IngressImport {
         }
         let findings = review.findings { Node.validateRegularExpression($0) }
         for finding in findings {
-            Console.print(PlainText.of("\(finding.name): \(finding.faults.isEmpty ? "compatible" : "differs")"))
+            Console.print(TextSanitizer.of("\(finding.name): \(finding.faults.isEmpty ? "compatible" : "differs")"))
             for fault in finding.faults {
-                Console.print(PlainText.of("  \(fault.isWarning ? "warning" : "error"): \(fault.textForAuthor)"))
+                Console.print(TextSanitizer.of("  \(fault.isWarning ? "warning" : "error"): \(fault.textForAuthor)"))
             }
         }
         let refused = findings.count { $0.faults.contains { !$0.isWarning } }
@@ -50,7 +50,7 @@ enum IngressImport {
     }
 
     private static func manifests(in folder: String) -> [String] {
-        FileBytes.names(in: folder).sorted().filter { !$0.hasPrefix(".") }.flatMap { name in
+        FileOperations.names(in: folder).sorted().filter { !$0.hasPrefix(".") }.flatMap { name in
             let path = "\(folder)/\(name)"
             // Do not follow directory symlinks, which may form a cycle.
             if type(of: path, followsLinks: false) == S_IFDIR { return manifests(in: path) }

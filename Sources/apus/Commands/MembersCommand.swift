@@ -26,7 +26,7 @@ struct MembersCommand: ParsableCommand {
         if json {
             Console.write(String(decoding: try admin.ask { try $0.get("/v1/members") }, as: UTF8.self))
         } else {
-            for line in ReportText.members(try admin.ask { try $0.members() }) {
+            for line in ReportFormatter.members(try admin.ask { try $0.members() }) {
                 Console.print(line)
             }
             let cluster = try admin.ask { try $0.status() }.cluster
@@ -39,7 +39,7 @@ struct MembersCommand: ParsableCommand {
         if json {
             Console.write(String(decoding: bytes, as: UTF8.self))
         } else {
-            for line in ReportText.paths(report) { Console.print(line) }
+            for line in ReportFormatter.paths(report) { Console.print(line) }
         }
         let status = try admin.ask { try $0.status() }
         // The check already covered blocked members, so only report missing seeds.
@@ -51,7 +51,7 @@ struct MembersCommand: ParsableCommand {
         throw ExitStatus.failed
     }
 
-    private func warn(of troubles: [ClusterStatus.Trouble]) {
+    private func warn(of troubles: [ClusterStatus.PeerProblem]) {
         for trouble in troubles { Console.printError("apus: \(trouble.name) \(trouble.text)") }
     }
 

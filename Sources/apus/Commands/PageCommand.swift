@@ -5,7 +5,7 @@ import NIOPosix
 import Terminal
 
 /// `apus dashboard`: serves the cluster dashboard through any node.
-struct PageCommand: AsyncParsableCommand {
+struct DashboardCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "dashboard",
         abstract: "Open the cluster dashboard in a browser.",
@@ -33,7 +33,7 @@ struct PageCommand: AsyncParsableCommand {
         try check()
         Interrupt.install()
         let group = MultiThreadedEventLoopGroup.singleton
-        let relay = PageRelay(to: client, port: port, group: group, logger: Logger(label: "apus"))
+        let relay = DashboardProxy(to: client, port: port, group: group, logger: Logger(label: "apus"))
         async let serving: Void = relay.run()
         let link: String
         do {

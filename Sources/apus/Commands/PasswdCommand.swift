@@ -61,7 +61,7 @@ struct PasswdCommand: ParsableCommand {
     private func write(hash: PasswordHash?) throws(PasswdFailure) {
         guard let file else { return }
         let users = try UsersFile(file)
-        guard let changed = UserLines.changed(users.bytes, user: user, hash: hash) else {
+        guard let changed = PasswordFileEditor.changed(users.bytes, user: user, hash: hash) else {
             throw PasswdFailure("\(file): has no user \(user)")
         }
         try users.replace(with: changed)
@@ -120,10 +120,10 @@ struct UsersFile {
     private let status: stat?
 
     init(_ path: String) throws(PasswdFailure) {
-        let real = HostSurroundings().identity(of: path)
+        let real = HostEnvironment().identity(of: path)
         self.path = real
-        do throws(FileFailure) {
-            let file = try NamedFile(path: real, sizeMax: Self.sizeMax, isRegular: true)
+        do throws(FileReadError) {
+            let file = try FileContents(path: real, sizeMax: Self.sizeMax, isRegular: true)
             bytes = file.bytes
             status = file.status
         } catch {

@@ -19,7 +19,7 @@ struct PoolsCommand: ParsableCommand {
             Console.write(String(decoding: try admin.ask { try $0.get("/v1/pools") }, as: UTF8.self))
         } else {
             let (pools, faults) = try admin.ask { try $0.poolsWithFaults() }
-            for line in ReportText.pools(pools, faults: faults) { Console.print(line) }
+            for line in ReportFormatter.pools(pools, faults: faults) { Console.print(line) }
         }
     }
 }

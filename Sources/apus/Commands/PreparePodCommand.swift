@@ -28,7 +28,7 @@ struct PreparePodCommand: AsyncParsableCommand {
     func run() async throws {
         let server = Node.apiServer(of: KubernetesSource(listeners: []))
         let path = KubernetesSource.accountFolder + "/namespace"
-        guard let file = try? NamedFile(path: path, sizeMax: 256) else {
+        guard let file = try? FileContents(path: path, sizeMax: 256) else {
             Console.printError("error: \(path) cannot be read; run this in a pod that has a service account")
             throw ExitStatus.failed
         }
@@ -36,8 +36,8 @@ struct PreparePodCommand: AsyncParsableCommand {
             let namespace = String(decoding: file.bytes, as: UTF8.self).trimmed
             let keys = try await server.clusterKeys(inSecret: secret, of: namespace, newKey: KeygenCommand.newKey())
             let settings = try await server.zone(ofNode: node).map { "node: {zone: \"\($0)\"}\n" } ?? "{}\n"
-            try FileBytes.replace("\(folder)/cluster.key", with: keys, isPrivate: true)
-            try FileBytes.replace("\(folder)/pod.yaml", with: Array(settings.utf8))
+            try FileOperations.replace("\(folder)/cluster.key", with: keys, isPrivate: true)
+            try FileOperations.replace("\(folder)/pod.yaml", with: Array(settings.utf8))
         } catch {
             let reason = (error as? APIFailure).map { "the API server \($0.text)" } ?? "\(folder): \(error)"
             Console.printError("error: \(reason)")

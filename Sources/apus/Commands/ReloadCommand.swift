@@ -31,7 +31,7 @@ struct ReloadCommand: ParsableCommand {
 
     func run() throws {
         let client = try admin.client(instance: instance, timeout: Self.timeout)
-        let answer: AdminClient.ReloadAnswer
+        let answer: AdminClient.ReloadResponse
         do {
             answer = try client.reload()
         } catch {

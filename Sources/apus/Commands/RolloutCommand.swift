@@ -41,7 +41,7 @@ struct RolloutCommand: ParsableCommand {
 
         func run() throws {
             let (wish, bundle) = (
-                try Rollout.Wish(watch: watch, requests: requests, note: note), try ConfigurationBundle.gather(file)
+                try Rollout.Options(watch: watch, requests: requests, note: note), try ConfigurationBundle.gather(file)
             )
             let report = try admin.ask(timeout: timeout) { try $0.rollOut(.bundle($0.send(bundle)), wish) }
             guard try RolloutProgress(admin: admin).follow(report) == "done" else { throw ExitStatus.failed }
@@ -64,7 +64,7 @@ struct RolloutCommand: ParsableCommand {
         var note = ""
 
         func run() throws {
-            let wish = try Rollout.Wish(watch: "0s", requests: 0, note: note)
+            let wish = try Rollout.Options(watch: "0s", requests: 0, note: note)
             let report = try admin.ask(timeout: timeout) { try $0.rollOut(.earlier(number), wish) }
             let hasEndedOne =
                 number == nil
@@ -93,7 +93,7 @@ struct RolloutCommand: ParsableCommand {
                 return Console.write(String(decoding: try admin.ask { try $0.get(path) }, as: UTF8.self))
             }
             let report = try admin.ask { try $0.read(RolloutsDocument.self, at: path) }
-            for line in ReportText.rollouts(report, now: Double(WallClock.milliseconds) / 1_000) { Console.print(line) }
+            for line in ReportFormatter.rollouts(report, now: Double(WallClock.milliseconds) / 1_000) { Console.print(line) }
         }
     }
 
@@ -116,19 +116,19 @@ struct RolloutCommand: ParsableCommand {
             let files = try admin.ask(timeout: timeout) { try $0.bundle(number) }.files
             guard let shown = files.first(where: { file == nil || $0.path == file }) else {
                 Console.printError(
-                    PlainText.of("apus: no such file; the revision has \(files.map(\.path).joined(separator: ", "))")
+                    TextSanitizer.of("apus: no such file; the revision has \(files.map(\.path).joined(separator: ", "))")
                 )
                 throw ExitStatus.failed
             }
             let text = String(decoding: shown.bytes, as: UTF8.self)
             Console.write(
                 Console.isTerminal
-                    ? text.split(separator: "\n", omittingEmptySubsequences: false).map { PlainText.of(String($0)) }
+                    ? text.split(separator: "\n", omittingEmptySubsequences: false).map { TextSanitizer.of(String($0)) }
                         .joined(separator: "\n") : text
             )
             if file == nil, files.count > 1 {
                 Console.printError(
-                    PlainText.of("apus: other bundled files: \(files.dropFirst().map(\.path).joined(separator: ", "))")
+                    TextSanitizer.of("apus: other bundled files: \(files.dropFirst().map(\.path).joined(separator: ", "))")
                 )
             }
         }
@@ -169,10 +169,10 @@ struct RolloutCommand: ParsableCommand {
             for pair in [both.map(\.first)]
                 + paths.map({ path in both.map { $0.dropFirst().first { $0.path == path } } })
             {
-                let hunks = TextDifference.lines(from: pair[0]?.bytes ?? [], to: pair[1]?.bytes ?? [])
+                let hunks = UnifiedDiff.lines(from: pair[0]?.bytes ?? [], to: pair[1]?.bytes ?? [])
                 let titles = [("---", 0), ("+++", 1)].map { "\($0) \(pair[$1]?.path ?? "/dev/null") (\(names[$1]))" }
                 for line in hunks.isEmpty ? [] : titles + hunks {
-                    Console.print(Console.isTerminal ? PlainText.of(line) : line)
+                    Console.print(Console.isTerminal ? TextSanitizer.of(line) : line)
                 }
             }
         }
@@ -183,15 +183,15 @@ extension ConfigurationBundle {
     /// Bundles a file and its dependencies, or prints the error and exits with 1.
     fileprivate static func gather(_ path: String) throws -> Self {
         do throws(Fault) {
-            return try Self(path: path, in: HostSurroundings(sizeMax: limits.size))
+            return try Self(path: path, in: HostEnvironment(sizeMax: limits.size))
         } catch {
-            Console.printError(PlainText.of("apus: \(error.text)"))
+            Console.printError(TextSanitizer.of("apus: \(error.text)"))
             throw ExitStatus.failed
         }
     }
 }
 
-extension Rollout.Wish {
+extension Rollout.Options {
     /// Creates rollout options attributed to the current user.
     fileprivate init(watch: String, requests: Int, note: String) throws {
         guard let time = Duration(text: watch), time <= .seconds(3_600) else {
@@ -200,7 +200,7 @@ extension Rollout.Wish {
         self.init()
         (self.watch, self.requests, self.note) = (time.nanoseconds / 1_000_000, requests, note)
         let variables: [String] = ["SUDO_USER", "GITHUB_ACTOR", "GITLAB_USER_LOGIN", "USER"]
-        let names = variables.compactMap { HostSurroundings().variable($0) }
+        let names = variables.compactMap { HostEnvironment().variable($0) }
         by = names.first ?? getpwuid(getuid()).map { String(cString: $0.pointee.pw_name) } ?? "user \(getuid())"
     }
 }

@@ -21,7 +21,7 @@ struct RolloutProgress {
             say(
                 member.part == .silent
                     ? "no response yet from \(node)"
-                    : "skipped: \(node), which serves its \(ReportText.served(by: member))"
+                    : "skipped: \(node), which serves its \(ReportFormatter.served(by: member))"
             )
         }
         var (report, told) = (first, -1)
@@ -66,10 +66,10 @@ struct RolloutProgress {
     }
 
     private func tellEnd(of rollout: RolloutReport, begun: Int, behind: [RolloutsDocument.Member]) -> String {
-        for reason in rollout.reasons ?? [] { Console.printError(PlainText.of(reason)) }
+        for reason in rollout.reasons ?? [] { Console.printError(TextSanitizer.of(reason)) }
         for member in behind {
             Console.printError(
-                PlainText.of("\(member.name) is behind: \(member.errors?.first ?? "not yet updated")")
+                TextSanitizer.of("\(member.name) is behind: \(member.errors?.first ?? "not yet updated")")
             )
         }
         let base = rollout.base.map { "revision \($0)" } ?? "their local files"
@@ -80,5 +80,5 @@ struct RolloutProgress {
         return rollout.state
     }
 
-    private func say(_ line: String) { _ = Console.deliver(PlainText.of(line)) }
+    private func say(_ line: String) { _ = Console.deliver(TextSanitizer.of(line)) }
 }

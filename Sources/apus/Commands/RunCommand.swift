@@ -22,7 +22,7 @@ struct RunCommand: AsyncParsableCommand {
     }
 
     func run() async throws {
-        let clients = QueuedClients()
+        let clients = BacklogRejector()
         do {
             try await start(clients)
         } catch {
@@ -31,7 +31,7 @@ struct RunCommand: AsyncParsableCommand {
         }
     }
 
-    private func start(_ clients: QueuedClients) async throws {
+    private func start(_ clients: BacklogRejector) async throws {
         let configuration = try file.load()
         if let instance, let max = configuration.operatorInstanceMax, instance > max {
             throw ValidationError("--instance \(instance) would move the port of admin or metrics beyond 65535")
@@ -58,7 +58,7 @@ struct RunCommand: AsyncParsableCommand {
         Node.apply(configuration.log)
         let logger = Logger(label: "apus")
         let shared = SharedConfiguration(configuration, instance: instance) {
-            [path = file.path, logger] part, host throws(BadConfiguration) in
+            [path = file.path, logger] part, host throws(InvalidConfigurationError) in
             try ConfigurationFile.load(path: path, on: host, adding: part) { logger.warning("\($0)") }
         }
         for error in shared.errors { logger.error("\(error)") }

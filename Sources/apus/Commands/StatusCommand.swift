@@ -15,7 +15,7 @@ struct StatusCommand: ParsableCommand {
         if json {
             Console.write(String(decoding: try admin.ask { try $0.get("/v1/status") }, as: UTF8.self))
         } else {
-            for line in ReportText.status(try admin.ask { try $0.status() }) {
+            for line in ReportFormatter.status(try admin.ask { try $0.status() }) {
                 Console.print(line)
             }
         }

@@ -53,14 +53,14 @@ struct TailCommand: ParsableCommand {
         while true {
             let sample = try admin.ask { try $0.read(RequestSample.self, at: question) }
             for request in sample.requests {
-                let line = json ? String(ReportText.json(of: request).dropLast()) : ReportText.line(of: request)
+                let line = json ? String(ReportFormatter.json(of: request).dropLast()) : ReportFormatter.line(of: request)
                 guard Console.deliver(line) else { return }
             }
             if sample.matched > sample.requests.count {
                 Console.printError("apus: sampled: \(sample.requests.count) of \(sample.matched) requests shown")
             }
             if sample.missing != missing, !sample.missing.isEmpty {
-                let names = PlainText.of(sample.missing.joined(separator: ", "))
+                let names = TextSanitizer.of(sample.missing.joined(separator: ", "))
                 Console.printError(
                     "apus: missing requests from \(names): unresponsive, on an earlier release, or no cluster key"
                 )

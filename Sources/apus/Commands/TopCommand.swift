@@ -32,7 +32,7 @@ struct TopCommand: ParsableCommand {
     }
 
     func run() throws {
-        var source = TopSource()
+        var source = TopDataSource()
         // The first request must succeed, or there is nothing to show.
         let first = try admin.ask { try source.read($0) }
         if once || !Console.isTerminal {
@@ -46,7 +46,7 @@ struct TopCommand: ParsableCommand {
     }
 
     /// Prints a plain text snapshot every second.
-    private func printViews(_ first: Overview, _ source: TopSource) throws {
+    private func printViews(_ first: ClusterOverview, _ source: TopDataSource) throws {
         var (now, source) = (first, source)
         let end = seconds.map { ContinuousClock.now + .seconds($0) }
         while true {
@@ -59,7 +59,7 @@ struct TopCommand: ParsableCommand {
     }
 
     /// Redraws the screen every second, and keeps going while the node is unreachable.
-    private func drawViews(_ first: Overview, _ source: TopSource) throws {
+    private func drawViews(_ first: ClusterOverview, _ source: TopDataSource) throws {
         let client = try admin.client(timeout: .seconds(2))
         let end = seconds.map { ContinuousClock.now + .seconds($0) }
         var (now, source) = (first, source)

@@ -2,7 +2,7 @@ import Control
 import Terminal
 
 /// The members that an override cannot currently reach, according to the queried node.
-struct Unheard: Equatable {
+struct UnreachableMembers: Equatable {
     /// One unreachable member, or all seeds collectively.
     struct Member: Equatable {
         /// The member's name, or nil for all the seeds that the node cannot find.
@@ -34,7 +34,7 @@ struct Unheard: Equatable {
     private(set) var isolation: String?
 
     /// No member is unreachable.
-    static let nobody = Unheard()
+    static let nobody = UnreachableMembers()
 
     private init() {}
 
@@ -107,7 +107,7 @@ struct Unheard: Equatable {
 
     private static func text(_ members: [Member]) -> String {
         let shown = members.prefix(namesMax).map { member in
-            let time = member.seconds.map { ", unreachable for \(ReportText.uptime(seconds: $0))" } ?? ""
+            let time = member.seconds.map { ", unreachable for \(ReportFormatter.uptime(seconds: $0))" } ?? ""
             return (member.name ?? "the other members in cluster.join") + time
         }
         let more = members.count > namesMax ? ["and \(members.count - namesMax) more"] : []
@@ -124,8 +124,8 @@ struct Unheard: Equatable {
 
 extension AdminOption {
     /// Queries the node for the members that an override made `time` ago has not reached.
-    func unheard(since time: Duration) throws -> Unheard {
-        try ask { Unheard(try $0.members(), try $0.status(), since: time / .seconds(1)) }
+    func unheard(since time: Duration) throws -> UnreachableMembers {
+        try ask { UnreachableMembers(try $0.members(), try $0.status(), since: time / .seconds(1)) }
     }
 
     /// Warns on stderr about members that the latest override has not reached, without failing the command.
@@ -133,6 +133,6 @@ extension AdminOption {
         guard let client = try? client(), let members = try? client.members(), let status = try? client.status() else {
             return
         }
-        for line in Unheard(members, status).warnings { Console.printError("apus: \(line)") }
+        for line in UnreachableMembers(members, status).warnings { Console.printError("apus: \(line)") }
     }
 }

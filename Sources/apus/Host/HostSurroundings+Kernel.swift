@@ -1,7 +1,7 @@
 import Glibc
 
 /// Helpers for reading /proc.
-extension HostSurroundings {
+extension HostEnvironment {
     /// Reads a /proc file, whose size is unknown in advance.
     ///
     /// Returns an empty string if access is denied.

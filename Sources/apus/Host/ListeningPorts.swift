@@ -2,7 +2,7 @@ import ApusConfiguration
 import Glibc
 
 /// Checks whether a node could bind an address now, and identifies the process that holds it.
-struct ListeningPorts {
+struct PortConflictChecker {
     /// The configuration file being checked.
     ///
     /// A node already running with it is not a conflict.
@@ -11,7 +11,7 @@ struct ListeningPorts {
     let isStrict: Bool
 
     /// Returns the problem that prevents binding, if any.
-    func obstacle(at address: Endpoint, for use: SharedHost.AddressUse) -> FileProblem? {
+    func obstacle(at address: Endpoint, for use: HostInfo.AddressUse) -> FileProblem? {
         guard case .ip(let host, let port) = address else { return nil }
         if use == .systemd {
             // Skip holders that this user cannot see, since one of them may be systemd.

@@ -21,11 +21,11 @@ struct PortHolder {
     /// Whether the holder is a node using this file, or an invisible process of the `apus` user.
     func runs(_ file: String) -> Bool {
         guard let process else { return getpwnam("apus")?.pointee.pw_uid == self.user }
-        guard HostSurroundings.isNode(process) else { return false }
-        let host = HostSurroundings()
+        guard HostEnvironment.isNode(process) else { return false }
+        let host = HostEnvironment()
         let folder = host.identity(of: "/proc/\(process)/cwd")
         // Skip the program name and `run`, leaving options, their values and possibly the file.
-        let words = HostSurroundings.kernelText(of: "/proc/\(process)/cmdline").split(separator: "\0").dropFirst(2)
+        let words = HostEnvironment.kernelText(of: "/proc/\(process)/cmdline").split(separator: "\0").dropFirst(2)
             .map { $0.split(separator: "=", maxSplits: 1).last.map(String.init) ?? "" }
         let files = words.map { $0.hasPrefix("/") ? $0 : "\(folder)/\($0)" }.filter(Self.isFile)
         let wanted = host.identity(of: file)
@@ -47,12 +47,12 @@ struct PortHolder {
         guard !owners.isEmpty else { return [] }
         var holders: [Self] = []
         var seen: Set<String> = []
-        for path in HostSurroundings().paths(matching: "/proc/[0-9]*/fd") {
+        for path in HostEnvironment().paths(matching: "/proc/[0-9]*/fd") {
             guard let process = path.split(separator: "/").dropFirst().first.flatMap({ Int($0) }) else { continue }
             let sockets = Set(Self.links(in: path)).intersection(owners.keys)
             guard let socket = sockets.first, let user = owners[socket] else { continue }
             seen.formUnion(sockets)
-            let name = HostSurroundings.kernelText(of: "/proc/\(process)/comm").filter { !$0.isNewline }
+            let name = HostEnvironment.kernelText(of: "/proc/\(process)/comm").filter { !$0.isNewline }
             holders.append(Self(process: process, name: name, user: user))
         }
         // With socket activation both systemd (PID 1) and the node hold the socket, so report only the node.
@@ -64,7 +64,7 @@ struct PortHolder {
     private static func sockets(of port: Int, isUDP: Bool) -> [String: uid_t] {
         var owners: [String: uid_t] = [:]
         for table in isUDP ? ["udp", "udp6"] : ["tcp", "tcp6"] {
-            for line in HostSurroundings.kernelText(of: "/proc/net/\(table)").split(separator: "\n").dropFirst() {
+            for line in HostEnvironment.kernelText(of: "/proc/net/\(table)").split(separator: "\n").dropFirst() {
                 let words = line.split(separator: " ")
                 guard words.count > 9, words[3] == (isUDP ? "07" : "0A"), let user = uid_t(words[7]),
                     words[1].split(separator: ":").last.flatMap({ Int($0, radix: 16) }) == port
@@ -76,6 +76,6 @@ struct PortHolder {
     }
 
     private static func links(in folder: String) -> [String] {
-        HostSurroundings().paths(matching: "\(folder)/*").compactMap { HostSurroundings.link($0) }
+        HostEnvironment().paths(matching: "\(folder)/*").compactMap { HostEnvironment.link($0) }
     }
 }

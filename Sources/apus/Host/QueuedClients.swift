@@ -5,7 +5,7 @@ import Synchronization
 ///
 /// systemd keeps the sockets open, so clients would connect and hang. A node that fails to start responds to them
 /// before it exits, and systemd soon starts another.
-final class QueuedClients: Sendable {
+final class BacklogRejector: Sendable {
     /// How long to wait for clients to start sending a request, in milliseconds.
     private static let patience: CInt = 200
     /// The number of clients accepted per batch.
@@ -92,23 +92,23 @@ final class QueuedClients: Sendable {
 
     /// Whether another instance that is past startup holds one of the sockets.
     private static func areServedElsewhere(_ sockets: [CInt]) -> Bool {
-        let own = Set(sockets.compactMap { HostSurroundings.link("/proc/self/fd/\($0)") })
+        let own = Set(sockets.compactMap { HostEnvironment.link("/proc/self/fd/\($0)") })
         let uptime = Self.words(of: "/proc/uptime").first.flatMap { Double($0) } ?? 0
-        return HostSurroundings().paths(matching: "/proc/[0-9]*/fd").contains { folder in
+        return HostEnvironment().paths(matching: "/proc/[0-9]*/fd").contains { folder in
             let process = folder.dropLast("/fd".count)
             guard process != "/proc/\(getpid())", let number = Int(process.dropFirst("/proc/".count)),
-                HostSurroundings.isNode(number),
+                HostEnvironment.isNode(number),
                 // The start time is the 20th field after the name, which is in parentheses and may contain spaces.
                 let start = Self.words(of: "\(process)/stat").dropFirst(21).first.flatMap({ Double($0) }),
                 uptime - start / Double(sysconf(CInt(_SC_CLK_TCK))) > Self.startTime
             else { return false }
-            return HostSurroundings().paths(matching: "\(folder)/*").contains { path in
-                HostSurroundings.link(path).map(own.contains) ?? false
+            return HostEnvironment().paths(matching: "\(folder)/*").contains { path in
+                HostEnvironment.link(path).map(own.contains) ?? false
             }
         }
     }
 
     private static func words(of path: String) -> [Substring] {
-        HostSurroundings.kernelText(of: path).split { $0 == " " || $0 == "\n" }
+        HostEnvironment.kernelText(of: path).split { $0 == " " || $0 == "\n" }
     }
 }

@@ -13,7 +13,7 @@ struct ServiceUser {
     /// Returns nil without systemd, or if the units name no existing user.
     init?(in folders: [String] = ["/usr/lib/systemd/system", "/run/systemd/system", "/etc/systemd/system"]) {
         guard access("/run/systemd/system", F_OK) == 0 else { return nil }
-        let host = HostSurroundings()
+        let host = HostEnvironment()
         let units = folders.filter { access("\($0)/\(Self.unit)", R_OK) == 0 }.suffix(1).map { "\($0)/\(Self.unit)" }
         let additions = folders.flatMap { host.paths(matching: "\($0)/\(Self.unit).d/*.conf") }
         let lines = (units + additions).compactMap { try? host.bytes(of: $0) }.flatMap { bytes in

@@ -4,19 +4,19 @@ import Statistics
 /// Fetches the data for `apus top`.
 ///
 /// Older releases report no rates, so these are computed from counter deltas between polls and cover only that node.
-struct TopSource {
+struct TopDataSource {
     /// A timestamped report from a node on an older release.
-    private struct Moment {
+    private struct Snapshot {
         var time: ContinuousClock.Instant
         var pools: [PoolReport]
     }
 
-    private var before: Moment?
+    private var before: Snapshot?
     /// The top lists from the last poll, or nil if the node does not expose them.
     private(set) var top: TopReport?
 
     /// Polls the node, and throws if it does not respond.
-    mutating func read(_ client: AdminClient) throws(AdminClientError) -> Overview {
+    mutating func read(_ client: AdminClient) throws(AdminClientError) -> ClusterOverview {
         do {
             let overview = try client.cluster()
             top = overview.showsPeople == true ? try client.top(most: 5) : nil
@@ -26,37 +26,37 @@ struct TopSource {
         }
     }
 
-    private mutating func readEarlier(_ client: AdminClient) throws(AdminClientError) -> Overview {
+    private mutating func readEarlier(_ client: AdminClient) throws(AdminClientError) -> ClusterOverview {
         let status = try client.status()
-        var overview = Overview()
+        var overview = ClusterOverview()
         (overview.node, overview.cluster) = (status.name, status.cluster)
         overview.members = try client.members()
         overview.older = overview.members.filter { $0.state == .alive && !$0.isOwn }.map(\.name)
-        let now = Moment(time: .now, pools: try client.pools())
+        let now = Snapshot(time: .now, pools: try client.pools())
         defer { before = now }
         overview.report.pools = now.pools.map { pool in
             var pool = pool
             for index in pool.backends.indices {
                 pool.backends[index].traffic = traffic(of: pool.backends[index], in: pool, at: now.time)
             }
-            pool.traffic = pool.backends.map(\.traffic).reduce(Tally(), +)
+            pool.traffic = pool.backends.map(\.traffic).reduce(TrafficStats(), +)
             return pool
         }
-        overview.report.traffic = overview.report.pools.map(\.traffic).reduce(Tally(), +)
+        overview.report.traffic = overview.report.pools.map(\.traffic).reduce(TrafficStats(), +)
         return overview
     }
 
-    private func traffic(of backend: BackendReport, in pool: PoolReport, at time: ContinuousClock.Instant) -> Tally {
+    private func traffic(of backend: BackendReport, in pool: PoolReport, at time: ContinuousClock.Instant) -> TrafficStats {
         let now = Self.count(backend)
         let earlierPool = before?.pools.first { $0.name == pool.name }
         guard let before, let earlier = earlierPool?.backends.first(where: { $0.name == backend.name }) else {
-            return Tally(requests: 0, failures: 0, inFlight: backend.inFlight.cluster)
+            return TrafficStats(requests: 0, failures: 0, inFlight: backend.inFlight.cluster)
         }
         return now.perMinute(since: Self.count(earlier), seconds: (time - before.time) / .seconds(1))
     }
 
-    private static func count(_ backend: BackendReport) -> Tally {
+    private static func count(_ backend: BackendReport) -> TrafficStats {
         let (counts, inFlight) = (backend.counts, backend.inFlight.cluster)
-        return Tally(requests: UInt64(counts.requests), failures: UInt64(counts.failures), inFlight: inFlight)
+        return TrafficStats(requests: UInt64(counts.requests), failures: UInt64(counts.failures), inFlight: inFlight)
     }
 }

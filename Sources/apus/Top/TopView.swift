@@ -8,11 +8,11 @@ struct TopView {
     /// The minimum terminal width.
     static let columnsMin = 80
 
-    private let now: Overview
+    private let now: ClusterOverview
     private let top: TopReport?
     private let columns: Int
 
-    init(_ now: Overview, top: TopReport? = nil, columns: Int = TopView.columnsMin) {
+    init(_ now: ClusterOverview, top: TopReport? = nil, columns: Int = TopView.columnsMin) {
         (self.now, self.top) = (now, top)
         self.columns = max(columns, Self.columnsMin)
     }
@@ -40,7 +40,7 @@ struct TopView {
     }
 
     private var topLines: [ScreenLine] {
-        (top.map { ReportText.lists($0, columns: columns) } ?? []).flatMap { list in
+        (top.map { ReportFormatter.lists($0, columns: columns) } ?? []).flatMap { list in
             [ScreenLine(text: "")] + list.enumerated().map { ScreenLine(text: $1, style: $0 == 0 ? .heading : .plain) }
         }
     }
@@ -51,8 +51,8 @@ struct TopView {
         let head = line("NODE", "STATE", ["", "REQ/S", "", "", "FLIGHT"], style: .heading)
         return head
             + now.members.flatMap { member in
-                let state = member.isLiving ? ReportText.readiness(of: member) : member.state.rawValue
-                let name = [ReportText.name(of: member), member.zone].compactMap(\.self).joined(separator: "  ")
+                let state = member.isLiving ? ReportFormatter.readiness(of: member) : member.state.rawValue
+                let name = [ReportFormatter.name(of: member), member.zone].compactMap(\.self).joined(separator: "  ")
                 let word = state == "yes" ? "ready" : state == "no" ? "not ready" : state
                 // Such a member's last report is not included in the totals.
                 let isMissing = !member.isLiving || now.silent.contains(member.name)
@@ -92,7 +92,7 @@ struct TopView {
             [weight] + Self.numbers(backend.traffic),
             style: backend.state.style
         )
-        guard let cause = ReportText.cause(of: backend) else { return own }
+        guard let cause = ReportFormatter.cause(of: backend) else { return own }
         return own + wrapped("    \(cause)").map { ScreenLine(text: $0, style: .alarm) }
     }
 
@@ -108,7 +108,7 @@ struct TopView {
     ///
     /// A name that exceeds its column goes on a separate line.
     private func line(_ name: String, _ state: String, _ numbers: [String], style: ScreenLine.Style) -> [ScreenLine] {
-        let name = PlainText.of(name)
+        let name = TextSanitizer.of(name)
         let isLong = name.count > nameWidth
         var text = Self.padded(isLong ? "" : name, to: nameWidth) + "  " + Self.padded(state, to: Self.stateWidth)
         for (number, width) in zip(numbers, Self.widths) { text += " " + Self.padded(number, left: width) }
@@ -120,7 +120,7 @@ struct TopView {
 
     /// Wraps text to the terminal width, keeping its indentation.
     private func wrapped(_ text: String) -> [String] {
-        let text = PlainText.of(text)
+        let text = TextSanitizer.of(text)
         let indent = String(text.prefix { $0 == " " })
         var rest = text[...]
         var lines: [String] = []
@@ -144,7 +144,7 @@ struct TopView {
 
     // MARK: Numbers
 
-    private static func numbers(_ traffic: Tally) -> [String] {
+    private static func numbers(_ traffic: TrafficStats) -> [String] {
         [number(traffic.requestsPerSecond), share(of: traffic), duration(traffic.slowest), "\(traffic.inFlight)"]
     }
 
@@ -160,7 +160,7 @@ struct TopView {
     }
 
     /// Formats the percentage of failed requests.
-    private static func share(of traffic: Tally) -> String {
+    private static func share(of traffic: TrafficStats) -> String {
         guard traffic.failures > 0 else { return "0%" }
         guard traffic.requests > 0 else { return "-" }
         // Use the same rates as the dashboard, so that both round identically.

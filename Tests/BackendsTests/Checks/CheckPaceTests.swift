@@ -9,12 +9,12 @@ import Testing
 @testable import Backends
 @testable import EventLoops
 
-@Suite(.timeLimit(.minutes(3))) struct CheckPaceTests {
+@Suite(.timeLimit(.minutes(3))) struct HealthCheckSchedulerTests {
     private let eventLoop = MultiThreadedEventLoopGroup.singleton.next()
 
     private func checker(
         _ endpoint: Endpoint,
-        _ pace: CheckPace,
+        _ pace: HealthCheckScheduler,
         kind: HealthCheck.Kind = .http(.init()),
         report: @escaping (HealthCheckStateMachine.Conclusion) -> Void
     ) -> HealthChecker {
@@ -22,7 +22,7 @@ import Testing
         check.kind = kind
         check.interval = .seconds(3_600)
         check.timeout = .seconds(600)
-        let backend = BackendShared(Sample.backend("a", endpoint))
+        let backend = SharedBackend(Sample.backend("a", endpoint))
         return HealthChecker(
             eventLoop: self.eventLoop,
             pace: pace,
@@ -41,7 +41,7 @@ import Testing
         let (reports, continuation) = AsyncStream.makeStream(of: Int.self)
         let eventLoop = self.eventLoop
         let (waiting, checkers) = try await eventLoop.submit {
-            let pace = CheckPace(eventLoop: eventLoop)
+            let pace = HealthCheckScheduler(eventLoop: eventLoop)
             let checkers = (0..<count).map { number in
                 self.checker(endpoint, pace) { _ in continuation.yield(number) }
             }
@@ -74,7 +74,7 @@ import Testing
         let endpoint = backend.endpoint
         try await eventLoop.submit {
             var failures: [HealthCheckStateMachine.Failure?] = []
-            let pace = CheckPace(eventLoop: eventLoop)
+            let pace = HealthCheckScheduler(eventLoop: eventLoop)
             let checker = self.checker(endpoint, pace) { failures.append($0.failure) }
             checker.start()
             checker.checkNow()
@@ -99,7 +99,7 @@ import Testing
         let eventLoop = self.eventLoop
         try await eventLoop.submit {
             var failures: [HealthCheckStateMachine.Failure?] = []
-            let pace = CheckPace(eventLoop: eventLoop)
+            let pace = HealthCheckScheduler(eventLoop: eventLoop)
             let checker = self.checker(Endpoint(listener.localAddress), pace) { failures.append($0.failure) }
             checker.start()
             checker.checkNow()
@@ -127,7 +127,7 @@ import Testing
         let eventLoop = self.eventLoop
         try await eventLoop.submit {
             var failures: [HealthCheckStateMachine.Failure?] = []
-            let pace = CheckPace(eventLoop: eventLoop)
+            let pace = HealthCheckScheduler(eventLoop: eventLoop)
             let kind = isRequest ? HealthCheck.Kind.http(.init()) : .tcp
             let checker = self.checker(Endpoint(listener.localAddress), pace, kind: kind) {
                 failures.append($0.failure)
@@ -149,9 +149,9 @@ import Testing
     func steps() {
         let now: UInt64 = 123_456_789_000
         let delays = [2_000, 2_003, 2_009].map { Duration.milliseconds($0) }
-        let times = Set(delays.map { $0 + CheckPace.wait(after: $0, now: now) })
+        let times = Set(delays.map { $0 + HealthCheckScheduler.wait(after: $0, now: now) })
         #expect(times.count == 1)
-        #expect(delays.allSatisfy { CheckPace.wait(after: $0, now: now) > .zero })
-        #expect(CheckPace.wait(after: .milliseconds(999), now: now) == .zero)
+        #expect(delays.allSatisfy { HealthCheckScheduler.wait(after: $0, now: now) > .zero })
+        #expect(HealthCheckScheduler.wait(after: .milliseconds(999), now: now) == .zero)
     }
 }

@@ -6,19 +6,19 @@ import Testing
 @testable import Backends
 
 /// Body matching in HTTP health checks.
-@Suite struct CheckedResponseTests {
+@Suite struct HealthCheckResponseReaderTests {
     /// Returns the outcome of a response that arrives in these chunks, optionally followed by a close.
     private func outcome(
         of pieces: [String],
         expecting content: HealthCheck.Content = .bytes(Array("fine".utf8)),
         closing: Bool = false
-    ) throws -> CheckedResponse.Outcome {
+    ) throws -> HealthCheckResponseReader.Outcome {
         var request = HealthCheck.Request()
         request.expected = content
         var check = HealthCheck.defaults
         check.kind = .http(request)
         let body = try #require(try ExpectedBody(check))
-        var response = CheckedResponse(body: (body, statuses: request.expectedStatuses))
+        var response = HealthCheckResponseReader(body: (body, statuses: request.expectedStatuses))
         for piece in pieces {
             let outcome = response.read(ByteBuffer(string: piece))
             if outcome != .incomplete { return outcome }
@@ -26,7 +26,7 @@ import Testing
         return closing ? response.ended() : .incomplete
     }
 
-    private static let missing = CheckedResponse.Outcome.wrong("status 200, but not the expected body")
+    private static let missing = HealthCheckResponseReader.Outcome.wrong("status 200, but not the expected body")
 
     @Test(arguments: [
         "Content-Length: 9\r\n\r\nall fine!", "Transfer-Encoding: chunked\r\n\r\n6\r\nall fi\r\n3\r\nne!\r\n0\r\n\r\n",
@@ -61,7 +61,7 @@ import Testing
             ("\"(ready|busy)\"", true), ("^\\{.*\\}$", true), ("busy$", false), ("idle", false),
         ] {
             for pieces in [[answer], answer.unicodeScalars.map(String.init)] {
-                let expected: CheckedResponse.Outcome = isFound ? .status(200) : Self.missing
+                let expected: HealthCheckResponseReader.Outcome = isFound ? .status(200) : Self.missing
                 #expect(try self.outcome(of: pieces, expecting: .regex(expression)) == expected, "\(expression)")
             }
         }

@@ -4,10 +4,10 @@ import Testing
 
 @testable import Backends
 
-@Suite struct GRPCHealthAnswerTests {
+@Suite struct GRPCHealthResponseTests {
     /// Returns the outcome of a response with this message and these trailers.
-    private func outcome(_ message: [UInt8], _ fields: String = "grpc-status: 0\r\n") -> GRPCHealthAnswer.Outcome? {
-        var answer = GRPCHealthAnswer()
+    private func outcome(_ message: [UInt8], _ fields: String = "grpc-status: 0\r\n") -> GRPCHealthCodec.Outcome? {
+        var answer = GRPCHealthCodec()
         var text = ByteBuffer(string: "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n")
         if !message.isEmpty {
             text.writeString("\(String(message.count, radix: 16))\r\n")
@@ -21,10 +21,10 @@ import Testing
     }
 
     @Test func theQuestionNamesAServiceOrNone() {
-        #expect(Array(GRPCHealthAnswer.request(service: "").readableBytesView) == [0, 0, 0, 0, 0])
-        let named = Array(GRPCHealthAnswer.request(service: "a.B").readableBytesView)
+        #expect(Array(GRPCHealthCodec.request(service: "").readableBytesView) == [0, 0, 0, 0, 0])
+        let named = Array(GRPCHealthCodec.request(service: "a.B").readableBytesView)
         #expect(named == [0, 0, 0, 0, 5, 0x0A, 3] + Array("a.B".utf8))
-        let long = Array(GRPCHealthAnswer.request(service: String(repeating: "x", count: 200)).readableBytesView)
+        let long = Array(GRPCHealthCodec.request(service: String(repeating: "x", count: 200)).readableBytesView)
         #expect(long.prefix(8) == [0, 0, 0, 0, 203, 0x0A, 0xC8, 0x01])
     }
 
@@ -42,10 +42,10 @@ import Testing
         #expect(outcome([0, 0, 0, 0, 2, 8, 1], fields) == .failed("gRPC: status 12 (unknown method)"))
         #expect(outcome([0, 0, 0, 0, 2, 8, 1], "") == .failed("gRPC: no status"))
         // A trailers-only response has the status in its head.
-        var answer = GRPCHealthAnswer()
+        var answer = GRPCHealthCodec()
         let head = ByteBuffer(string: "HTTP/1.1 200 OK\r\ngrpc-status: 5\r\nContent-Length: 0\r\n\r\n")
         #expect(answer.read(head) == .failed("gRPC: status 5"))
-        var other = GRPCHealthAnswer()
+        var other = GRPCHealthCodec()
         let refusal = ByteBuffer(string: "HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n\r\n")
         #expect(other.read(refusal) == .failed("status 404 for a gRPC call"))
     }
@@ -87,7 +87,7 @@ import Testing
                 }
             }
             let whole = [0, 0, 0, UInt8(message.count >> 8), UInt8(message.count & 0xFF)] + message
-            let expected: [GRPCHealthAnswer.Outcome] = [
+            let expected: [GRPCHealthCodec.Outcome] = [
                 .failed("gRPC: serving status unknown"), .serving, .failed("gRPC: not serving"),
                 .failed("gRPC: unknown service"), .failed("gRPC: serving status unknown"),
             ]

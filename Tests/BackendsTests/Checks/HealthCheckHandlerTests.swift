@@ -13,7 +13,7 @@ import Testing
 
     private func outcome(of pieces: [String], expecting text: String? = nil, closing: Bool = true) throws -> [Int?] {
         let outcome = Outcome()
-        let answer = text.map { CheckQuestion.Answer.text(Array($0.utf8)) } ?? .response(CheckedResponse())
+        let answer = text.map { HealthCheckProbe.ExpectedResponse.text(Array($0.utf8)) } ?? .response(HealthCheckResponseReader())
         let handler = HealthCheckHandler(expecting: answer) { status, _ in
             outcome.ends.append(status)
         }

@@ -86,7 +86,7 @@ import Testing
     }
 
     @Test func a_unix_socket_is_checked_like_a_port() async throws {
-        let directory = try TemporaryFolder()
+        let directory = try TemporaryDirectory()
         defer { withExtendedLifetime(directory) {} }
         let path = directory.file("backend")
         let missing = try await self.conclusions(of: .unix(path), kind: .http(.init()))
@@ -223,10 +223,10 @@ import Testing
         _ eventLoop: any EventLoop,
         report: @escaping (HealthCheckStateMachine.Conclusion) -> Void
     ) -> HealthChecker {
-        let backend = BackendShared(Sample.backend("a", endpoint))
+        let backend = SharedBackend(Sample.backend("a", endpoint))
         return HealthChecker(
             eventLoop: eventLoop,
-            pace: CheckPace(eventLoop: eventLoop),
+            pace: HealthCheckScheduler(eventLoop: eventLoop),
             backend: backend,
             check: check,
             seed: 1,

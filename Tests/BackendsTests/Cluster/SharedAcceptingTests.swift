@@ -3,12 +3,12 @@ import Testing
 @testable import Backends
 
 @Suite("Accept roles on shared sockets")
-struct SharedAcceptingTests {
+struct SharedAcceptStateTests {
     private static let second: UInt64 = 1_000_000_000
     private static let millisecond: UInt64 = 1_000_000
     private static let rest = 100 * millisecond
 
-    private let accepting = SharedAccepting(wordLasts: .milliseconds(500))
+    private let accepting = SharedAcceptState(wordLasts: .milliseconds(500))
 
     @Test("a recently published role applies")
     func fresh() {

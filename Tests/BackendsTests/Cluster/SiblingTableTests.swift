@@ -20,7 +20,7 @@ struct SiblingTableTests {
             identity: MemberIdentity(name: name, epoch: epoch),
             state: state,
             address: try #require(PeerAddress(bytes: [127, 0, 0, address], port: 1)),
-            facts: NodeFacts(host: host, isReady: isReady, isDraining: isDraining)
+            facts: MemberMetadata(host: host, isReady: isReady, isDraining: isDraining)
         )
     }
 

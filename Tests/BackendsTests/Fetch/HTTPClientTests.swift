@@ -16,8 +16,8 @@ import Testing
         self.client = try HTTPClient(eventLoop: MultiThreadedEventLoopGroup.singleton.next())
     }
 
-    private func address(_ backend: ScriptedBackend, _ target: String = "/a?b") throws -> WebAddress {
-        try #require(WebAddress("http://\(backend.endpoint.text)\(target)"))
+    private func address(_ backend: ScriptedBackend, _ target: String = "/a?b") throws -> HTTPURL {
+        try #require(HTTPURL("http://\(backend.endpoint.text)\(target)"))
     }
 
     @Test func an_answer_comes_whole_with_its_fields() async throws {
@@ -69,7 +69,7 @@ import Testing
     @Test func a_refused_connection_is_told() async throws {
         let port = try RefusingPort()
         defer { withExtendedLifetime(port) {} }
-        let nobody = try #require(WebAddress("http://127.0.0.1:\(port.number)/"))
+        let nobody = try #require(HTTPURL("http://127.0.0.1:\(port.number)/"))
         await #expect(throws: HTTPClient.Failure(text: "connection refused")) {
             try await self.client.send(.init(nobody))
         }
@@ -78,14 +78,14 @@ import Testing
     @Test func an_answer_without_an_end_comes_piece_by_piece_also_from_a_unix_socket() async throws {
         let path = "/tmp/apus-fetch-\(UInt64.random(in: 0 ... .max))"
         defer { unlink(path) }
-        let missing = HTTPClient.Request(WebAddress("/a?b", at: .unix(path)))
+        let missing = HTTPClient.Request(HTTPURL("/a?b", at: .unix(path)))
         await #expect(throws: HTTPClient.Failure(text: "No such file or directory")) {
             try await self.client.send(missing)
         }
         let head = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n"
         let backend = try await ScriptedBackend(.sayAndHang(head + "4\r\none\n\r\n"), socket: path)
         let (pieces, told) = AsyncStream.makeStream(of: [UInt8].self)
-        let request = HTTPClient.Request(WebAddress("/a?b", at: backend.endpoint)) { told.yield($0) }
+        let request = HTTPClient.Request(HTTPURL("/a?b", at: backend.endpoint)) { told.yield($0) }
         let client = self.client
         Task { try await client.send(request) }
         var next = pieces.makeAsyncIterator()
@@ -144,14 +144,14 @@ import Testing
         ("//b.example/c", "http://b.example/c"), ("https://b.example", "https://b.example/"),
     ])
     func references_are_resolved(reference: String, whole: String) throws {
-        let address = try #require(WebAddress("http://a.example/x/y?z"))
-        #expect(address.resolving(reference) == WebAddress(whole))
+        let address = try #require(HTTPURL("http://a.example/x/y?z"))
+        #expect(address.resolving(reference) == HTTPURL(whole))
         #expect(address.resolving("mailto:a") == nil)
     }
 
     @Test func a_server_without_TLS_is_no_secure_one() async throws {
         let backend = try await ScriptedBackend(.answer("HTTP/1.1 200 OK\r\n\r\n"))
-        let address = try #require(WebAddress("https://\(backend.endpoint.text)/"))
+        let address = try #require(HTTPURL("https://\(backend.endpoint.text)/"))
         let failure = await #expect(throws: HTTPClient.Failure.self) {
             try await self.client.send(.init(address, timeout: .seconds(5)))
         }
@@ -159,16 +159,16 @@ import Testing
     }
 
     @Test func urls_are_read_strictly() {
-        let secure = WebAddress("HTTPS://CA.example/dir?a=b")
+        let secure = HTTPURL("HTTPS://CA.example/dir?a=b")
         #expect(secure?.origin == .init(isSecure: true, host: "ca.example", port: 443))
         #expect(secure?.target == "/dir?a=b" && secure?.hostField == "ca.example")
-        #expect(WebAddress("http://[::1]:8000")?.hostField == "[::1]:8000")
-        #expect(WebAddress("http://a.example?x")?.target == "/?x")
+        #expect(HTTPURL("http://[::1]:8000")?.hostField == "[::1]:8000")
+        #expect(HTTPURL("http://a.example?x")?.target == "/?x")
         for text in [
             "ftp://a/", "https://", "https:///x", "https://a b/", "https://u@a/", "https://a:0/", "https://a:x/", "/a",
             "http://a/#b",
         ] {
-            #expect(WebAddress(text) == nil, "\(text)")
+            #expect(HTTPURL(text) == nil, "\(text)")
         }
     }
 }

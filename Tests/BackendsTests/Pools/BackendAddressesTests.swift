@@ -11,10 +11,10 @@ import Testing
 
     private func address(_ port: Int) throws -> SocketAddress { try SocketAddress(ipAddress: "127.0.0.1", port: port) }
 
-    private func backend(_ ports: [Int]) throws -> BackendShared {
+    private func backend(_ ports: [Int]) throws -> SharedBackend {
         var backend = Sample.backend("a", .host("a.test", port: 80))
         backend.resolved = ports.map { .ip("127.0.0.1", port: $0) }
-        return BackendShared(backend)
+        return SharedBackend(backend)
     }
 
     // MARK: The order
@@ -67,8 +67,8 @@ import Testing
     // MARK: Failover
 
     /// Fails each attempt with the next errno, and returns the ports tried and the outcome.
-    private func round(_ backend: BackendShared, _ codes: [CInt], port: Int? = nil) -> String {
-        var round = AddressRound(backend, port: port, timeout: 1_000, now: 0)
+    private func round(_ backend: SharedBackend, _ codes: [CInt], port: Int? = nil) -> String {
+        var round = AddressFailover(backend, port: port, timeout: 1_000, now: 0)
         var ports = ""
         for code in codes {
             guard let present = round else { break }
@@ -120,18 +120,18 @@ import Testing
 
     @Test func addresses_share_the_time() throws {
         let backend = try self.backend(self.ports)
-        let first = try #require(AddressRound(backend, timeout: 900, now: 100))
+        let first = try #require(AddressFailover(backend, timeout: 900, now: 100))
         #expect(first.timeout == 300 && first.end == 1_000)
         let second = try #require(self.next(first, now: 400))
         #expect(second.timeout == 300)
         let third = try #require(self.next(second, now: 410))
         #expect(third.timeout == 590)
-        let late = try #require(AddressRound(backend, timeout: 900, now: 100))
+        let late = try #require(AddressFailover(backend, timeout: 900, now: 100))
         #expect(self.next(late, now: 1_000)?.address == nil)
     }
 
     /// Fails the current address at `now` and returns the next attempt.
-    private func next(_ round: AddressRound, now: UInt64) -> AddressRound? {
+    private func next(_ round: AddressFailover, now: UInt64) -> AddressFailover? {
         if case .next(let next) = round.failed(ChannelError.eof, now: now) { next } else { nil }
     }
 }

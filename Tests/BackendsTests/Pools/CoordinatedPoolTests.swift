@@ -18,10 +18,10 @@ import Testing
     }
 
     /// Returns the first member's cluster bridge with this one pool.
-    private func side(of supervisor: PoolSupervisor, among members: [ClusterView.Member]) -> ClusterSide {
-        let side = ClusterSide(
+    private func side(of supervisor: PoolSupervisor, among members: [ClusterView.Member]) -> ClusterBridge {
+        let side = ClusterBridge(
             gossipInterval: .milliseconds(100),
-            buckets: BucketTable(sets: 16),
+            buckets: TokenBucketTable(sets: 16),
             logger: Logger(label: "test", factory: { _ in SwiftLogNoOpLogHandler() })
         )
         side.setPools(ListPatch(all: [supervisor]))
@@ -36,7 +36,7 @@ import Testing
                 identity: MemberIdentity(name: name, epoch: 1),
                 state: .alive,
                 address: address,
-                facts: NodeFacts(host: "host", isReady: true),
+                facts: MemberMetadata(host: "host", isReady: true),
                 isTCPOnly: false
             )
         }
@@ -73,7 +73,7 @@ import Testing
 
     @Test func a_pool_without_work_is_read_seldom_and_reported_all_the_same() throws {
         let supervisor = try self.supervisor(#""127.0.0.1:1", "127.0.0.1:2""#, "keepalive: 1")
-        var pools = ReportedPools()
+        var pools = PoolLoadTable()
         pools.set(ListPatch(all: [supervisor]))
         var time = supervisor.now()
         /// Returns how often the pool is sampled in this many gossip intervals.
@@ -98,7 +98,7 @@ import Testing
     @Test func a_pool_of_an_ingress_is_coordinated_and_reported_only_while_it_has_work() throws {
         let keys = #"algorithm: least_connections, backends: ["127.0.0.1:1", "127.0.0.1:2"]"#
         let supervisor = try Sample.supervisor(keys, origin: "ingress shop/web")
-        var (pools, time) = (ReportedPools(), supervisor.now())
+        var (pools, time) = (PoolLoadTable(), supervisor.now())
         pools.set(ListPatch(all: [supervisor]))
         func isShared(after seconds: Int) -> Bool {
             for _ in 0..<10 * seconds {
@@ -131,7 +131,7 @@ import Testing
         let all = try [#""127.0.0.1:1""#, #""127.0.0.1:2", "127.0.0.1:3""#].map {
             try self.supervisor($0, "keepalive: 1")
         }
-        var pools = ReportedPools()
+        var pools = PoolLoadTable()
         pools.set(ListPatch(all: all))
         func counts() -> [UInt32] {
             pools.read(all, at: all[0].now())

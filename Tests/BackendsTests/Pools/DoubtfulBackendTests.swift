@@ -6,7 +6,7 @@ import Testing
 @testable import Backends
 
 /// Backends that other members marked down before the local threshold was reached.
-@Suite struct DoubtfulBackendTests {
+@Suite struct UnverifiedDownBackendTests {
     private func supervisor(backends: Int) throws -> PoolSupervisor {
         let list = (1...backends).map { "\"127.0.0.1:\($0)\"" }.joined(separator: ", ")
         let supervisor = try Sample.supervisor(
@@ -18,7 +18,7 @@ import Testing
     }
 
     private func hear(_ supervisor: PoolSupervisor, of backend: Int, isUp: Bool) {
-        let observation = ClusterVerdict.Observation(isUp: isUp, streak: 1, age: .zero)
+        let observation = ClusterHealthState.Observation(isUp: isUp, streak: 1, age: .zero)
         for member in ["a", "b"] {
             _ = supervisor.backends[backend].verdict?.heard(from: member, observation, now: supervisor.now())
         }
@@ -48,7 +48,7 @@ import Testing
         defer { supervisor.stop() }
         var history = CheckHistory(state: .up, healthyThreshold: 1, unhealthyThreshold: 3)
         _ = history.record(isSuccess: false)
-        let down = ClusterVerdict.Observation(isUp: false, streak: 1, age: .zero)
+        let down = ClusterHealthState.Observation(isUp: false, streak: 1, age: .zero)
         for backend in 0..<2 {
             self.hear(supervisor, of: backend, isUp: true)
             _ = supervisor.backends[backend].verdict?.checked(history, now: supervisor.now())

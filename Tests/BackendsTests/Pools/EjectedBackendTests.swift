@@ -53,9 +53,9 @@ import Testing
 
     @Test(
         "an ejection for connection failures ends with a passed check",
-        arguments: [AnswerReason.connectionRefused, .backendUnreachable, .connectionTerminated, .responseIncomplete]
+        arguments: [LocalResponseReason.connectionRefused, .backendUnreachable, .connectionTerminated, .responseIncomplete]
     )
-    func returnsWithCheck(reason: AnswerReason) throws {
+    func returnsWithCheck(reason: LocalResponseReason) throws {
         let supervisor = try self.supervisor()
         defer { supervisor.stop() }
         self.check(supervisor, true)

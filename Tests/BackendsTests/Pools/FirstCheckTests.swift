@@ -28,7 +28,7 @@ struct FirstCheckTests {
         }
         #expect(unchecked() == 2)
         for (backend, member) in [(0, "a"), (0, "b"), (1, "a"), (1, "b")] {
-            let isUp = ClusterVerdict.Observation(isUp: true, streak: 1, age: .zero)
+            let isUp = ClusterHealthState.Observation(isUp: true, streak: 1, age: .zero)
             _ = supervisor.receive(isUp, about: backend, from: member)
         }
         #expect(unchecked() == 2)

@@ -9,9 +9,9 @@ import Testing
 @testable import EventLoops
 @testable import Routing
 
-@Suite struct HashSourceTests {
+@Suite struct HashKeySourceTests {
     private func key(
-        _ source: HashSource,
+        _ source: HashKeySource,
         line: String = "GET /a?b HTTP/1.1",
         fields: [String] = [],
         client: String = "192.0.2.1",
@@ -33,8 +33,8 @@ import Testing
     }
 
     @Test func a_header_a_cookie_and_the_path_are_hashed_by_value() throws {
-        let header = HashSource.header(RequestField("x-user"))
-        let cookie = HashSource.cookie(Array("s".utf8))
+        let header = HashKeySource.header(RequestHeaderLookup("x-user"))
+        let cookie = HashKeySource.cookie(Array("s".utf8))
         #expect(try self.key(header, fields: ["X-User: anna"]) == withBytes("anna") { XXH64.hash($0) })
         #expect(try self.key(cookie, fields: ["Cookie: t=1; s=bert"]) == withBytes("bert") { XXH64.hash($0) })
         #expect(try self.key(.path) == withBytes("/a") { XXH64.hash($0) })
@@ -43,7 +43,7 @@ import Testing
 
     @Test func what_a_client_says_of_itself_is_no_key() throws {
         for name in ["X-Forwarded-For", "X-Real-IP"] {
-            let source = HashSource.header(RequestField(name))
+            let source = HashKeySource.header(RequestHeaderLookup(name))
             #expect(try self.key(source, fields: ["\(name): 9.9.9.9"]) == self.key(source))
             #expect(try self.key(source) != self.key(source, client: "192.0.2.2"))
         }
@@ -51,7 +51,7 @@ import Testing
 
     @Test func a_request_without_the_value_is_hashed_by_its_client() throws {
         let client = try self.key(.clientAddress)
-        #expect(try self.key(.header(RequestField("x-user"))) == client)
+        #expect(try self.key(.header(RequestHeaderLookup("x-user"))) == client)
         #expect(try self.key(.cookie(Array("s".utf8)), fields: ["Cookie: t=1"]) == client)
     }
 
@@ -60,14 +60,14 @@ import Testing
     }
 
     @Test func a_client_without_an_address_has_one_key() {
-        let source = HashSource.clientAddress
+        let source = HashKeySource.clientAddress
         let unix = RequestClient(try? SocketAddress(unixDomainSocketPath: "/run/a"), isSecure: false)
         #expect(Sample.withRequest { source.key(RequestView($0, $1, client: unix)) } == 0)
     }
 
     @Test func the_algorithm_decides_what_is_hashed() {
         var pool = Sample.pool([])
-        func source(_ algorithm: Pool.Algorithm, _ key: Pool.HashKey) -> HashSource {
+        func source(_ algorithm: Pool.Algorithm, _ key: Pool.HashKey) -> HashKeySource {
             pool.algorithm = algorithm
             pool.hashKey = key
             return PoolSettings(pool).hashKey

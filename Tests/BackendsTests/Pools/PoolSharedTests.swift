@@ -7,16 +7,16 @@ import Testing
 
 @testable import Backends
 
-@Suite struct PoolSharedTests {
+@Suite struct SharedPoolTests {
     /// The queue occupancy as counted by admitted requests.
     private final class Counts: Sendable {
         let inside = Atomic<Int>(0)
         let most = Atomic<Int>(0)
     }
 
-    private func shared(limit: Int = 4, loops: Int = 3, maxConnections: Int? = nil) -> PoolShared {
+    private func shared(limit: Int = 4, loops: Int = 3, maxConnections: Int? = nil) -> SharedPool {
         let backend = Sample.backend("a", .ip("127.0.0.1", port: 1), maxConnections: maxConnections)
-        return PoolShared(pool: Sample.pool([backend], queueLimit: limit), loops: loops)
+        return SharedPool(pool: Sample.pool([backend], queueLimit: limit), loops: loops)
     }
 
     @Test func the_queue_takes_as_many_as_its_limit() {
@@ -105,8 +105,8 @@ import Testing
 
     @Test func backends_with_a_check_begin_unchecked() {
         var pool = Sample.pool([Sample.backend("a", .ip("127.0.0.1", port: 1))])
-        #expect(PoolShared(pool: pool, loops: 1).states.withLockedValue { $0 } == [.up])
+        #expect(SharedPool(pool: pool, loops: 1).states.withLockedValue { $0 } == [.up])
         pool.healthCheck = .defaults
-        #expect(PoolShared(pool: pool, loops: 1).states.withLockedValue { $0 } == [.unchecked])
+        #expect(SharedPool(pool: pool, loops: 1).states.withLockedValue { $0 } == [.unchecked])
     }
 }

@@ -24,7 +24,7 @@ struct SharedRampTests {
     }
 
     private func hear(_ supervisor: PoolSupervisor, upFor: Duration?) -> Bool {
-        let observation = ClusterVerdict.Observation(isUp: true, streak: 9, age: .zero, upFor: upFor)
+        let observation = ClusterHealthState.Observation(isUp: true, streak: 9, age: .zero, upFor: upFor)
         return ["a", "b", "c"].map { supervisor.receive(observation, about: 0, from: $0) }.contains(true)
     }
 

@@ -3,14 +3,14 @@ import Testing
 
 @testable import Backends
 
-@Suite struct SlotsTests {
+@Suite struct SlotCounterTests {
     /// The most slots that were taken at a time.
-    private final class Most: Sendable {
+    private final class Peak: Sendable {
         let value = Atomic<Int>(0)
     }
 
     @Test func there_are_as_many_as_the_limit_says() {
-        let slots = Slots(limit: 2)
+        let slots = SlotCounter(limit: 2)
         #expect([slots.acquire(), slots.acquire(), slots.acquire()] == [true, true, false])
         #expect(slots.count == 2 && !slots.hasRoom)
         slots.release()
@@ -18,7 +18,7 @@ import Testing
     }
 
     @Test func a_lower_limit_takes_nothing_away() {
-        let slots = Slots()
+        let slots = SlotCounter()
         for _ in 0..<5 { #expect(slots.acquire()) }
         #expect(!slots.setLimit(3))
         #expect(slots.count == 5 && !slots.acquire())
@@ -31,8 +31,8 @@ import Testing
     }
 
     @Test func the_limit_holds_whoever_takes_at_the_same_time() async {
-        let slots = Slots(limit: 3)
-        let most = Most()
+        let slots = SlotCounter(limit: 3)
+        let most = Peak()
         await withTaskGroup(of: Void.self) { group in
             for _ in 0..<4 {
                 group.addTask {

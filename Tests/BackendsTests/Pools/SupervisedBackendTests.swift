@@ -10,7 +10,7 @@ import Testing
 @Suite("Backend state")
 struct SupervisedBackendTests {
     private static let keys = "health_check: {path: /health, interval: 1h}, passive_health: {max_ejected_percent: 100}"
-    private static let drain = Decision(
+    private static let drain = BackendOverride(
         subject: .init(pool: "main", backend: "127.0.0.1:3", property: .drain),
         value: 1,
         time: HybridTime(milliseconds: 1),

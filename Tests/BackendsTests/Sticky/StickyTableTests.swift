@@ -17,16 +17,16 @@ import Testing
         return try #require(KeyRing(keys))
     }
 
-    private static func own(_ ttl: Duration? = .seconds(3_600), _ change: (inout Sticky.Cookie) -> Void = { _ in })
-        -> Sticky
+    private static func own(_ ttl: Duration? = .seconds(3_600), _ change: (inout StickySettings.Cookie) -> Void = { _ in })
+        -> StickySettings
     {
-        var cookie = Sticky.Cookie(name: "apus", ttl: ttl, secure: .auto, sameSite: .lax, path: "/", domain: nil)
+        var cookie = StickySettings.Cookie(name: "apus", ttl: ttl, secure: .auto, sameSite: .lax, path: "/", domain: nil)
         change(&cookie)
-        return Sticky(kind: .cookie(cookie), keyFile: nil, drainDeadline: .seconds(1))
+        return StickySettings(kind: .cookie(cookie), keyFile: nil, drainDeadline: .seconds(1))
     }
 
     private static func table(
-        _ sticky: Sticky = own(),
+        _ sticky: StickySettings = own(),
         pool: String = "api",
         backends: [String] = ["a", "b", "c"],
         entries: [String: String] = [:],
@@ -170,7 +170,7 @@ import Testing
     }
 
     @Test func the_line_says_what_is_configured() throws {
-        func line(_ sticky: Sticky, isSecure: Bool) throws -> String {
+        func line(_ sticky: StickySettings, isSecure: Bool) throws -> String {
             let text = String(
                 decoding: try Self.table(sticky).lines(backend: 0, now: 1, isSecure: isSecure),
                 as: UTF8.self
@@ -195,7 +195,7 @@ import Testing
     }
 
     @Test func an_applications_cookie_leads_by_its_tag() throws {
-        let sticky = Sticky(kind: .appCookie("sid"), keyFile: nil, drainDeadline: .zero)
+        let sticky = StickySettings(kind: .appCookie("sid"), keyFile: nil, drainDeadline: .zero)
         let table = try Self.table(sticky)
         let tag = String(decoding: table.sessionTag(backend: 2), as: UTF8.self)
         let session = try self.read(table, "sid=\(tag)abc")

@@ -33,7 +33,7 @@ import Testing
         _ = node.publish(at: 0)
         let (targets, ranks) = (node.coordinator.policy.targets, node.coordinator.policy.ranks)
         for _ in 0..<20 {
-            let tried = (0..<random.below(Tried.capacity + 1)).map { _ in random.below(weights.count) }
+            let tried = (0..<random.below(TriedIndices.capacity + 1)).map { _ in random.below(weights.count) }
             let inFlight = node.inFlight
             let open = weights.indices.filter { index in
                 node.backends[index].isUsable && !tried.contains(index)
@@ -41,7 +41,7 @@ import Testing
             }
             // The score for a tie-breaking draw from 0 to 1.
             func score(_ index: Int, draw: Float) -> Float {
-                (Float(inFlight[index]) + TieDraw.tie((Float(ranks[index]) + draw) / 3)) / targets[index]
+                (Float(inFlight[index]) + TieBreaker.tie((Float(ranks[index]) + draw) / 3)) / targets[index]
             }
             let best = open.filter { targets[$0] > 0 }.map { score($0, draw: 1) }.min()
             switch node.acquire(tried: tried) {
@@ -69,7 +69,7 @@ import Testing
         for now in 0..<400 {
             if now % 5 == 0 { alone.refresh(at: now) }
             let tried = now % 3 == 0 ? [now % weights.count] : []
-            let picked = alone.table.acquire(key: 0, random: &alone.random, tried: Tried(tried))
+            let picked = alone.table.acquire(key: 0, random: &alone.random, tried: TriedIndices(tried))
             #expect(picked == plain.acquire(tried: tried))
         }
     }
@@ -214,7 +214,7 @@ import Testing
     }
 }
 
-extension Tried {
+extension TriedIndices {
     fileprivate init(_ indices: [Int]) {
         self.init()
         for index in indices { insert(index) }

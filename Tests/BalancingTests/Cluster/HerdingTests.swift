@@ -4,7 +4,7 @@ import Testing
 
 @Suite struct HerdingTests {
     /// The balancing strategy.
-    enum Way {
+    enum Strategy {
         /// Uses the cluster's targets.
         case waterFilling
         /// Least connections on the sum of local and reported counts.
@@ -19,7 +19,7 @@ import Testing
     /// Requests come at random, ten a millisecond at random nodes, and hold their backend for 40 ms on average.
     ///
     /// `spacing`: Milliseconds between one node's reports and the next node's; 0 when all report at once.
-    static func unevenness(_ way: Way, nodes count: Int, spacing: Int, seed: UInt64) -> Double {
+    static func unevenness(_ way: Strategy, nodes count: Int, spacing: Int, seed: UInt64) -> Double {
         let backendCount = 20
         let backends = (0..<backendCount).map { backend("backend-\($0)") }
         let nodes = SimulatedNode.cluster(count, .leastConnections, backends, seed: seed)

@@ -3,7 +3,7 @@ import Base
 import Testing
 
 /// Weights also apply when each node has only one or two requests in flight.
-@Suite struct LittleLoadTests {
+@Suite struct LightLoadTests {
     /// Each backend's share of requests when clients wait `hold` milliseconds for a response and pause as long on
     /// average.
     ///

@@ -2,10 +2,10 @@ import Balancing
 import Base
 import Testing
 
-@Suite struct SharedLimitTests {
+@Suite struct ClusterConnectionLimitTests {
     @Test func who_takes_all_new_work_leaves_room_for_what_others_still_have() {
-        #expect(SharedLimit().limit(max: 100, others: 30, nodes: 1, isKnown: true) == 70)
-        #expect(SharedLimit().limit(max: 100, others: 130, nodes: 1, isKnown: true) == 0)
+        #expect(ClusterConnectionLimit().limit(max: 100, others: 30, nodes: 1, isKnown: true) == 70)
+        #expect(ClusterConnectionLimit().limit(max: 100, others: 130, nodes: 1, isKnown: true) == 0)
     }
 
     /// A run's combined overshoot of the limit, in exchanges, and its utilization.

@@ -47,8 +47,8 @@ final class SimulatedNode {
     /// The requests of this node that are in flight at each backend.
     var inFlight: [Int] { backends.map(\.load.inFlight) }
 
-    func acquire(tried: [Int] = []) -> Pick {
-        var set = Tried()
+    func acquire(tried: [Int] = []) -> PickResult {
+        var set = TriedIndices()
         for index in tried { set.insert(index) }
         return table.acquire(key: random.next(), random: &random, tried: set)
     }

@@ -10,9 +10,9 @@ import Testing
         let folder = String(cString: try #require(mkdtemp(&template)))
         defer { _ = PrivateDirectory.remove(folder) }
         let hook = "\(folder)/hook"
-        try FileBytes.replace(hook, with: Array("#!/bin/sh\necho no zone for $3\nexit 7\n".utf8))
+        try FileOperations.replace(hook, with: Array("#!/bin/sh\necho no zone for $3\nexit 7\n".utf8))
         chmod(hook, 0o755)
-        let proof = OrderMachine.Proof(name: "a.test", token: "t", authorization: "t.x")
+        let proof = ACMEOrderMachine.ChallengeResponse(name: "a.test", token: "t", authorization: "t.x")
         signal(SIGCHLD, SIG_IGN)
         let trouble = DNSHook.run(hook, "present", proof)
         #expect(trouble == "\(hook) present: status 7: no zone for \(proof.record)")

@@ -3,11 +3,11 @@ import Testing
 @testable import ApusConfiguration
 @testable import Certificates
 
-@Suite struct NameUpdateTests {
+@Suite struct DNSUpdateTests {
     private func message(isRemoval: Bool) throws -> String {
         let secret = Array("MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=\n".utf8)
-        let key = try #require(NameUpdate.Key(name: "apus-key.", text: secret))
-        let update = NameUpdate(name: "_acme-challenge.www.example.com", text: "some-text", isRemoval: isRemoval)
+        let key = try #require(DNSUpdate.Key(name: "apus-key.", text: secret))
+        let update = DNSUpdate(name: "_acme-challenge.www.example.com", text: "some-text", isRemoval: isRemoval)
         return update.message(zone: "example.com", key: key, id: 0x1234, now: 1_797_968_583)
             .map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
     }
@@ -25,15 +25,15 @@ import Testing
     }
 
     @Test func zones_go_from_the_longest_to_two_labels() {
-        let update = NameUpdate(name: "_acme-challenge.a.b.example.com.", text: "", isRemoval: false)
+        let update = DNSUpdate(name: "_acme-challenge.a.b.example.com.", text: "", isRemoval: false)
         #expect(update.zones.first == "_acme-challenge.a.b.example.com")
         #expect(update.zones.dropFirst() == ["a.b.example.com", "b.example.com", "example.com"])
     }
 
     /// This happens when the challenge name is delegated with NS records.
     @Test func a_name_can_be_a_zone_of_its_own() throws {
-        let key = try #require(NameUpdate.Key(name: "k", text: Array("MDEy".utf8)))
-        let update = NameUpdate(name: "_acme-challenge.a.test", text: "t", isRemoval: false)
+        let key = try #require(DNSUpdate.Key(name: "k", text: Array("MDEy".utf8)))
+        let update = DNSUpdate(name: "_acme-challenge.a.test", text: "t", isRemoval: false)
         let message = update.message(zone: "_acme-challenge.a.test", key: key, id: 1, now: 1)
         // The header, the name with three labels, the type and the class; then the record, whose name points to the zone.
         let record = 12 + 24 + 4
@@ -51,18 +51,18 @@ import Testing
             return head + name + [0, 6, 0, 1] + [1, 0x6B, 0, 0, 250, 0, 255, 0, 0, 0, 0, 0, UInt8(content.count)]
                 + content
         }
-        #expect(NameUpdate.answer(message(code: []), id: 0x1234) == .badSignature(Int(error)))
-        #expect(NameUpdate.answer(message(code: [1, 2, 3]), id: 0x1234) == .badSignature(Int(error)))
+        #expect(DNSUpdate.answer(message(code: []), id: 0x1234) == .badSignature(Int(error)))
+        #expect(DNSUpdate.answer(message(code: [1, 2, 3]), id: 0x1234) == .badSignature(Int(error)))
         for length in 12..<message(code: []).count {
-            _ = NameUpdate.answer(Array(message(code: []).prefix(length)), id: 0x1234)
+            _ = DNSUpdate.answer(Array(message(code: []).prefix(length)), id: 0x1234)
         }
     }
 
     @Test func records_are_set_where_aliases_lead() async {
-        let proof = OrderMachine.Proof(name: "a.test", token: "t", authorization: "t.x")
-        let server = Certificates.DNS.Server(address: .ip("127.0.0.1", port: 53), keyName: "k", keyFile: "/k")
+        let proof = ACMEOrderMachine.ChallengeResponse(name: "a.test", token: "t", authorization: "t.x")
+        let server = ACMESettings.DNS.Server(address: .ip("127.0.0.1", port: 53), keyName: "k", keyFile: "/k")
         func place(_ aliases: [String: String]) async -> String {
-            await TextRecords(dns: .init(means: .server(server)), alias: { aliases[$0] }).place(of: proof)
+            await DNSChallengeProvider(dns: .init(means: .server(server)), alias: { aliases[$0] }).place(of: proof)
         }
         #expect(await place([:]) == "_acme-challenge.a.test")
         #expect(await place(["_acme-challenge.a.test": "x.b.test", "x.b.test": "y.c.test"]) == "y.c.test")
@@ -73,10 +73,10 @@ import Testing
     @Test func answers_are_told_apart() {
         let head: [UInt8] = [0x12, 0x34, 0xA8]
         let rest = [UInt8](repeating: 0, count: 8)
-        #expect(NameUpdate.answer(head + [0] + rest, id: 0x1234) == .done)
-        #expect(NameUpdate.answer(head + [9] + rest, id: 0x1234) == .otherZone)
-        #expect(NameUpdate.answer(head + [5] + rest, id: 0x1234) == .refused(5))
-        #expect(NameUpdate.answer(head + [0] + rest, id: 0x1235) == nil)
-        #expect(NameUpdate.answer(head, id: 0x1234) == nil)
+        #expect(DNSUpdate.answer(head + [0] + rest, id: 0x1234) == .done)
+        #expect(DNSUpdate.answer(head + [9] + rest, id: 0x1234) == .otherZone)
+        #expect(DNSUpdate.answer(head + [5] + rest, id: 0x1234) == .refused(5))
+        #expect(DNSUpdate.answer(head + [0] + rest, id: 0x1235) == nil)
+        #expect(DNSUpdate.answer(head, id: 0x1234) == nil)
     }
 }

@@ -3,20 +3,20 @@ import Testing
 
 @testable import Certificates
 
-@Suite struct OrderTests {
+@Suite struct YAMLKeyOrderTests {
     private let key: SigningKey
-    private var authority: ScriptedAuthority
+    private var authority: MockACMEServer
 
     init() throws {
         key = try #require(SigningKey.make())
-        authority = ScriptedAuthority(key: key)
+        authority = MockACMEServer(key: key)
     }
 
     /// Runs a state machine against the mock server and returns its final step and its delays.
     ///
     /// `hidden` lists the challenge types whose validation fails.
-    private mutating func run(_ machine: inout OrderMachine, hiding hidden: [OrderMachine.Challenge] = []) -> (
-        OrderMachine.Step, [Duration]
+    private mutating func run(_ machine: inout ACMEOrderMachine, hiding hidden: [ACMEOrderMachine.ChallengeType] = []) -> (
+        ACMEOrderMachine.Step, [Duration]
     ) {
         var waits: [Duration] = []
         var step = machine.resume()
@@ -40,10 +40,10 @@ import Testing
         replaces: String? = nil,
         account: String? = nil,
         knownEmail: String? = "ops@a.test"
-    ) -> OrderMachine {
-        OrderMachine(
-            directory: ScriptedAuthority.directory,
-            account: AccountKey(key: key, url: account),
+    ) -> ACMEOrderMachine {
+        ACMEOrderMachine(
+            directory: MockACMEServer.directory,
+            account: ACMEAccountKey(key: key, url: account),
             email: "ops@a.test",
             knownEmail: account == nil ? nil : knownEmail,
             goal: .init(names: ["a.test"], request: [1, 2, 3], order: order, replaces: replaces, challenge: .http)
@@ -53,7 +53,7 @@ import Testing
     @Test mutating func a_certificate_is_obtained_with_an_account_made_on_the_way() {
         var machine = machine()
         let (end, _) = run(&machine)
-        #expect(end == .issued(ScriptedAuthority.certificate(0)))
+        #expect(end == .issued(MockACMEServer.certificate(0)))
         #expect(machine.account.url == "https://ca.test/account/7")
         #expect(machine.order == "https://ca.test/order/0")
         #expect(authority.orders.count == 1)
@@ -61,7 +61,7 @@ import Testing
     }
 
     @Test mutating func an_account_alone_places_no_order() {
-        var machine = OrderMachine(directory: ScriptedAuthority.directory, account: AccountKey(key: key), goal: nil)
+        var machine = ACMEOrderMachine(directory: MockACMEServer.directory, account: ACMEAccountKey(key: key), goal: nil)
         #expect(run(&machine).0 == .registered)
         #expect(authority.hasAccount)
         #expect(authority.orders.isEmpty)
@@ -72,22 +72,22 @@ import Testing
         var step = first.resume()
         while first.order == nil, case .send(let request) = step { step = first.received(authority.answer(request)) }
         var second = machine(order: first.order, account: first.account.url)
-        #expect(run(&second).0 == .issued(ScriptedAuthority.certificate(0)))
+        #expect(run(&second).0 == .issued(MockACMEServer.certificate(0)))
         #expect(authority.orders.count == 1)
         // Resume once more after the order is complete.
         var third = machine(order: first.order, account: first.account.url)
-        #expect(run(&third).0 == .issued(ScriptedAuthority.certificate(0)))
+        #expect(run(&third).0 == .issued(MockACMEServer.certificate(0)))
         #expect(authority.orders.count == 1)
         #expect(authority.offences == [])
     }
 
     @Test mutating func an_order_of_before_that_is_gone_or_failed_is_placed_anew() {
         var gone = machine(order: "https://ca.test/order/9", account: "https://ca.test/account/7")
-        #expect(run(&gone).0 == .issued(ScriptedAuthority.certificate(0)))
+        #expect(run(&gone).0 == .issued(MockACMEServer.certificate(0)))
         authority.orders[0].isProved = false
         authority.proofs = []
         var failed = machine(order: "https://ca.test/order/0", account: "https://ca.test/account/7")
-        #expect(run(&failed).0 == .issued(ScriptedAuthority.certificate(1)))
+        #expect(run(&failed).0 == .issued(MockACMEServer.certificate(1)))
         #expect(authority.offences == [])
     }
 
@@ -95,7 +95,7 @@ import Testing
         for _ in 0..<10 { authority.troubles.append(("new-order", authority.refusal("badNonce"))) }
         var machine = machine()
         let (end, waits) = run(&machine)
-        #expect(end == .issued(ScriptedAuthority.certificate(0)))
+        #expect(end == .issued(MockACMEServer.certificate(0)))
         #expect(waits.count == 2)
         #expect(authority.offences == [])
     }
@@ -109,7 +109,7 @@ import Testing
         ]
         var machine = machine()
         let (end, waits) = run(&machine)
-        #expect(end == .issued(ScriptedAuthority.certificate(0)))
+        #expect(end == .issued(MockACMEServer.certificate(0)))
         #expect(waits.contains(.seconds(3)))
         #expect(authority.offences == [])
     }
@@ -139,7 +139,7 @@ import Testing
         let limit = authority.refusal("rateLimited", status: 429, retryAfter: .seconds(7_200))
         authority.troubles = [("new-order", limit)]
         var machine = machine()
-        let failure = OrderMachine.Failure(
+        let failure = ACMEOrderMachine.Failure(
             text: "rateLimited: so it is",
             isTemporary: true,
             retryAfter: .seconds(7_200)
@@ -156,7 +156,7 @@ import Testing
     @Test mutating func a_name_that_cannot_be_proved_on_one_port_is_proved_on_the_other() {
         var machine = machine()
         machine.goal?.otherChallenge = .tls
-        #expect(run(&machine, hiding: [.http]).0 == .issued(ScriptedAuthority.certificate(1)))
+        #expect(run(&machine, hiding: [.http]).0 == .issued(MockACMEServer.certificate(1)))
         #expect(machine.goal?.challenge == .tls)
         #expect(authority.proofs.map(\.question) == ["tls-alpn-01 a.test"])
         var other = self.machine()
@@ -173,7 +173,7 @@ import Testing
         var machine = machine()
         machine.goal?.challenge = .tls
         machine.goal?.otherChallenge = .http
-        #expect(run(&machine).0 == .issued(ScriptedAuthority.certificate(0)))
+        #expect(run(&machine).0 == .issued(MockACMEServer.certificate(0)))
         #expect(machine.goal?.challenge == .http && authority.orders.count == 1)
         var other = self.machine()
         other.goal?.challenge = .tls
@@ -183,7 +183,7 @@ import Testing
     @Test mutating func a_profile_is_ordered_where_the_authority_has_it() {
         var machine = machine()
         machine.goal?.profile = "short"
-        #expect(run(&machine).0 == .issued(ScriptedAuthority.certificate(0)))
+        #expect(run(&machine).0 == .issued(MockACMEServer.certificate(0)))
         #expect(authority.orders.map(\.profile) == ["short"])
         var other = self.machine()
         other.goal?.profile = "long"
@@ -192,39 +192,39 @@ import Testing
 
     @Test(arguments: ["certificate pending", "another"]) mutating func a_chain_is_chosen(end: String) throws {
         let other = try #require(
-            OwnCertificate.pem(names: [.host("a.test")], key: key, validity: 1_800_000_000...1_900_000_000)
+            SelfSignedCertificate.pem(names: [.host("a.test")], key: key, validity: 1_800_000_000...1_900_000_000)
         )
-        var usual = OrderMachine.Answer(status: 200, body: ScriptedAuthority.certificate(0))
+        var usual = ACMEOrderMachine.Response(status: 200, body: MockACMEServer.certificate(0))
         usual.alternates = ["https://ca.test/gone", "https://ca.test/other", "https://ca.test/third"]
         authority.habits = [("certificate/0", usual), ("other", .init(status: 200, body: other))]
         var machine = machine()
         machine.goal?.chain = end
-        #expect(run(&machine).0 == .issued(end == "another" ? ScriptedAuthority.certificate(0) : other))
+        #expect(run(&machine).0 == .issued(end == "another" ? MockACMEServer.certificate(0) : other))
     }
 
     @Test func other_chains_are_found_in_link_fields() {
         let field = #"<https://ca.test/dir>;rel="index", <https://ca.test/c/1>; rel="alternate""#
-        #expect(AuthorityClient.alternates(field) == ["https://ca.test/c/1"])
-        #expect(AuthorityClient.alternates("<https://ca.test/c/2>;rel=alternate") == ["https://ca.test/c/2"])
-        #expect(AuthorityClient.alternates("nothing") == [])
+        #expect(ACMEClient.alternates(field) == ["https://ca.test/c/1"])
+        #expect(ACMEClient.alternates("<https://ca.test/c/2>;rel=alternate") == ["https://ca.test/c/2"])
+        #expect(ACMEClient.alternates("nothing") == [])
     }
 
     @Test mutating func an_account_that_was_forgotten_is_made_anew() {
         authority.troubles = [("new-order", authority.refusal("accountDoesNotExist", status: 400))]
         var machine = machine(account: "https://ca.test/account/1")
-        #expect(run(&machine).0 == .issued(ScriptedAuthority.certificate(0)))
+        #expect(run(&machine).0 == .issued(MockACMEServer.certificate(0)))
         #expect(machine.account.url == "https://ca.test/account/7")
     }
 
     @Test mutating func another_email_address_is_told_once() {
         authority.hasAccount = true
         var machine = machine(account: "https://ca.test/account/7", knownEmail: "old@a.test")
-        #expect(run(&machine).0 == .issued(ScriptedAuthority.certificate(0)))
+        #expect(run(&machine).0 == .issued(MockACMEServer.certificate(0)))
         #expect(machine.knownEmail == "ops@a.test")
         #expect(authority.contacts == [["mailto:ops@a.test"]])
         // An account that is found by its key keeps the address that it has.
         var found = self.machine()
-        #expect(run(&found).0 == .issued(ScriptedAuthority.certificate(1)))
+        #expect(run(&found).0 == .issued(MockACMEServer.certificate(1)))
         #expect(authority.contacts.count == 2)
         #expect(authority.offences == [])
     }
@@ -232,17 +232,17 @@ import Testing
     @Test mutating func an_email_address_that_is_refused_keeps_no_certificate_back() {
         authority.habits = [("account/7", authority.refusal("invalidContact"))]
         var machine = machine(account: "https://ca.test/account/7", knownEmail: nil)
-        #expect(run(&machine).0 == .issued(ScriptedAuthority.certificate(0)))
+        #expect(run(&machine).0 == .issued(MockACMEServer.certificate(0)))
         #expect(machine.emailProblem == "invalidContact: so it is" && machine.knownEmail == nil)
     }
 
     @Test mutating func a_replacement_is_told_and_does_without_that_where_it_is_refused() {
         var machine = machine(replaces: "abc.def")
-        #expect(run(&machine).0 == .issued(ScriptedAuthority.certificate(0)))
+        #expect(run(&machine).0 == .issued(MockACMEServer.certificate(0)))
         #expect(authority.orders[0].replaces == "abc.def")
         authority.troubles = [("new-order", authority.refusal("alreadyReplaced", status: 409))]
         var other = self.machine(replaces: "abc.def")
-        #expect(run(&other).0 == .issued(ScriptedAuthority.certificate(1)))
+        #expect(run(&other).0 == .issued(MockACMEServer.certificate(1)))
         #expect(authority.orders[1].replaces == nil)
     }
 
@@ -256,7 +256,7 @@ import Testing
             -----END PRIVATE KEY-----
             """
         let key = try #require(SigningKey(pem: Array(pem.utf8)))
-        #expect(AccountKey(key: key).thumbprint == "DOvxvJiAdIqVWIkFt5hDtCunXLF0BV4-JGv4f-ALSm0")
+        #expect(ACMEAccountKey(key: key).thumbprint == "DOvxvJiAdIqVWIkFt5hDtCunXLF0BV4-JGv4f-ALSm0")
     }
 }
 

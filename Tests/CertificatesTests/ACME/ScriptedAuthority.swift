@@ -4,7 +4,7 @@ import Cryptography
 @testable import Certificates
 
 /// A mock ACME server that validates requests per RFC 8555 and issues dummy certificates.
-struct ScriptedAuthority {
+struct MockACMEServer {
     struct Order {
         var name: String
         var replaces: String?
@@ -41,15 +41,15 @@ struct ScriptedAuthority {
     var contacts: [[String]] = []
     var orders: [Order] = []
     /// Responses to return once each, in order, for URLs with this path suffix.
-    var troubles: [(path: String, answer: OrderMachine.Answer)] = []
+    var troubles: [(path: String, answer: ACMEOrderMachine.Response)] = []
     /// Responses that always replace the normal one.
-    var habits: [(path: String, answer: OrderMachine.Answer)] = []
+    var habits: [(path: String, answer: ACMEOrderMachine.Response)] = []
     /// Whether responses include a nonce.
     var givesNonces = true
     /// The challenge types that the server offers.
     var challenges = ["dns-01", "http-01", "tls-alpn-01"]
     /// The challenge responses that validation can find.
-    var proofs: [OrderMachine.Proof] = []
+    var proofs: [ACMEOrderMachine.ChallengeResponse] = []
     /// The requests, in their order.
     var log: [String] = []
     /// The protocol violations found in requests.
@@ -57,7 +57,7 @@ struct ScriptedAuthority {
 
     init(key: SigningKey) { self.key = key }
 
-    mutating func answer(_ request: OrderMachine.Request) -> OrderMachine.Answer {
+    mutating func answer(_ request: ACMEOrderMachine.Request) -> ACMEOrderMachine.Response {
         let path = String(request.url.dropFirst("https://ca.test/".count))
         log.append(path)
         var payload: [UInt8] = []
@@ -81,11 +81,11 @@ struct ScriptedAuthority {
     static func certificate(_ number: Int) -> [UInt8] { Array("-----BEGIN CERTIFICATE-----\n\(number)\n".utf8) }
 
     /// The payload of a valid message; nil for any other.
-    private mutating func check(_ request: OrderMachine.Request) -> [UInt8]? {
-        guard let message = JSONText.decode(Message.self, from: request.body),
+    private mutating func check(_ request: ACMEOrderMachine.Request) -> [UInt8]? {
+        guard let message = CanonicalJSON.decode(Message.self, from: request.body),
             let protected = Base64.decode(Array(message.protected.utf8), as: .url),
             let payload = Base64.decode(Array(message.payload.utf8), as: .url),
-            let header = JSONText.decode(Header.self, from: protected)
+            let header = CanonicalJSON.decode(Header.self, from: protected)
         else {
             offences.append("no message: \(request.url)")
             return nil
@@ -107,12 +107,12 @@ struct ScriptedAuthority {
         return "n\(noncesEver)"
     }
 
-    func refusal(_ kind: String, status: Int = 400, retryAfter: Duration? = nil) -> OrderMachine.Answer {
+    func refusal(_ kind: String, status: Int = 400, retryAfter: Duration? = nil) -> ACMEOrderMachine.Response {
         let text = #"{"type":"urn:ietf:params:acme:error:\#(kind)","detail":"so it is"}"#
-        return OrderMachine.Answer(status: status, body: Array(text.utf8), retryAfter: retryAfter)
+        return ACMEOrderMachine.Response(status: status, body: Array(text.utf8), retryAfter: retryAfter)
     }
 
-    private mutating func answer(_ path: String, _ payload: [UInt8]) -> OrderMachine.Answer {
+    private mutating func answer(_ path: String, _ payload: [UInt8]) -> ACMEOrderMachine.Response {
         let parts = path.split(separator: "/").map(String.init)
         let number = parts.last.flatMap { Int($0) } ?? 0
         switch parts.first {
@@ -122,7 +122,7 @@ struct ScriptedAuthority {
                     + #""newOrder":"https://ca.test/new-order","renewalInfo":"https://ca.test/renewal","#
                     + #""meta":{"externalAccountRequired":false,"profiles":{"short":"six days"}}}"#
             )
-        case "nonce": return OrderMachine.Answer(status: 200)
+        case "nonce": return ACMEOrderMachine.Response(status: 200)
         case "new-account":
             let isNew = !hasAccount
             hasAccount = true
@@ -138,31 +138,31 @@ struct ScriptedAuthority {
         case "authorization" where orders.indices.contains(number): return json(authorization(number))
         case "challenge" where orders.indices.contains(number):
             let token = "token-of-order-\(number)"
-            let expected = "\(token).\(AccountKey(key: key).thumbprint)"
+            let expected = "\(token).\(ACMEAccountKey(key: key).thumbprint)"
             orders[number].isProved = proofs.contains { $0.token == token && $0.authorization == expected }
             return json("{}")
         case "finalize" where orders.indices.contains(number):
             guard orders[number].isProved == true else { return refusal("orderNotReady", status: 403) }
             orders[number].isFinalized = true
             return json(text(number))
-        case "certificate": return OrderMachine.Answer(status: 200, body: Self.certificate(number))
+        case "certificate": return ACMEOrderMachine.Response(status: 200, body: Self.certificate(number))
         default: return refusal("malformed", status: 404)
         }
     }
 
     private mutating func note(_ payload: [UInt8]) {
         struct Content: Decodable { var contact: [String]? }
-        if let contact = JSONText.decode(Content.self, from: payload)?.contact { contacts.append(contact) }
+        if let contact = CanonicalJSON.decode(Content.self, from: payload)?.contact { contacts.append(contact) }
     }
 
-    private mutating func place(_ payload: [UInt8]) -> OrderMachine.Answer {
+    private mutating func place(_ payload: [UInt8]) -> ACMEOrderMachine.Response {
         struct Content: Decodable {
             struct Identifier: Decodable { var value: String }
             var identifiers: [Identifier]
             var profile: String?
             var replaces: String?
         }
-        guard let content = JSONText.decode(Content.self, from: payload) else { return refusal("malformed") }
+        guard let content = CanonicalJSON.decode(Content.self, from: payload) else { return refusal("malformed") }
         let name = content.identifiers.map(\.value).joined()
         orders.append(Order(name: name, replaces: content.replaces, profile: content.profile))
         let number = orders.count - 1
@@ -192,7 +192,7 @@ struct ScriptedAuthority {
             + #""challenges":[\#(challenges.map(challenge).joined(separator: ","))]}"#
     }
 
-    private func json(_ text: String, status: Int = 200, location: String? = nil) -> OrderMachine.Answer {
-        OrderMachine.Answer(status: status, body: Array(text.utf8), location: location)
+    private func json(_ text: String, status: Int = 200, location: String? = nil) -> ACMEOrderMachine.Response {
+        ACMEOrderMachine.Response(status: status, body: Array(text.utf8), location: location)
     }
 }

@@ -5,7 +5,7 @@ import Testing
 @testable import Certificates
 
 @Suite("Certificate state files")
-struct CertificateFileTests {
+struct CertificateStateFileTests {
     /// Runs a test in a temporary directory.
     private func withFolder(_ body: (_ path: String) throws -> Void) throws {
         var template = Array("/tmp/apus-certificates-XXXXXX".utf8CString)
@@ -21,13 +21,13 @@ struct CertificateFileTests {
     @Test("a file round-trips, is private to its owner and is read by a renamed node")
     func files() throws {
         try self.withFolder { folder in
-            let file = CertificateFile(in: folder, nodeName: "lb/1")
+            let file = CertificateStateFile(in: folder, nodeName: "lb/1")
             #expect(file.read().text.records.isEmpty)
-            #expect(file.write(RecordText(records: [self.record("a")])) == nil)
+            #expect(file.write(CertificateFileContents(records: [self.record("a")])) == nil)
             var status = stat()
             #expect(stat("\(folder)/certificates-lb%2F1.txt", &status) == 0 && status.st_mode & 0o777 == 0o600)
             #expect(file.read().text.records == [self.record("a")])
-            let other = CertificateFile(in: folder, nodeName: "lb-2")
+            let other = CertificateStateFile(in: folder, nodeName: "lb-2")
             #expect(other.read().text.records == [self.record("a")])
         }
     }
@@ -35,15 +35,15 @@ struct CertificateFileTests {
     @Test("a corrupt file is moved aside, and one from a newer release is left alone")
     func damage() throws {
         try self.withFolder { folder in
-            let file = CertificateFile(in: folder, nodeName: "one")
+            let file = CertificateStateFile(in: folder, nodeName: "one")
             let path = "\(folder)/certificates-one.txt"
-            try FileBytes.replace(path, with: Array("apus certificates 1\nend 0 0\n".utf8))
+            try FileOperations.replace(path, with: Array("apus certificates 1\nend 0 0\n".utf8))
             let found = file.read()
             #expect(found.trouble?.contains("damaged") == true && !found.isGuarded)
             #expect(access(path, F_OK) != 0 && access(path + ".damaged", F_OK) == 0)
-            var later = RecordText(records: []).bytes
+            var later = CertificateFileContents(records: []).bytes
             later.replaceSubrange(0..<4, with: Array("Apus".utf8))
-            #expect(throws: RecordText.Fault.damaged) { try RecordText(later) }
+            #expect(throws: CertificateFileContents.ParseError.damaged) { try CertificateFileContents(later) }
         }
     }
 }

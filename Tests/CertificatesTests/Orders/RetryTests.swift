@@ -18,7 +18,7 @@ import Testing
         return cluster
     }
 
-    private func adopt(_ settings: String) -> CertificateMachine.Event {
+    private func adopt(_ settings: String) -> CertificateStateMachine.Event {
         .wanted(.init(authority: SimulatedCluster.authority, names: names, settings: settings))
     }
 
@@ -85,7 +85,7 @@ import Testing
             #"{"name":"","chain":"","key":"","notBefore":0,"notAfter":86400,"issuer":"","identifier":"","account":""}"#
         let certificate = try #require(IssuedCertificate(record: Array(text.utf8)))
         func pauses(_ time: Int?) -> [Int] {
-            (1...7).map { CertificateMachine.pause(after: $0, with: time.map { _ in certificate }, at: time ?? 0) }
+            (1...7).map { CertificateStateMachine.pause(after: $0, with: time.map { _ in certificate }, at: time ?? 0) }
         }
         #expect(pauses(nil) == [60, 240, 960, 3_840, 15_360, 43_200, 43_200])
         #expect(pauses(86_400 - 16_000) == [60, 240, 960, 2_000, 2_000, 2_000, 2_000])
@@ -97,7 +97,7 @@ import Testing
         var cluster = SimulatedCluster(count: 1, seed: 14)
         cluster.stuck = ["a.test"]
         cluster.start(0, names: ["a.test"])
-        while cluster.attempts["a.test", default: []].count < CertificateMachine.failuresPerOrder {
+        while cluster.attempts["a.test", default: []].count < CertificateStateMachine.failuresPerOrder {
             cluster.run(.seconds(60))
         }
         #expect(cluster.orders["a.test"] == 1)
@@ -117,9 +117,9 @@ import Testing
         machine.certificates[job]?.proof = "tls-alpn-01"
         #expect(machine.challenges(for: job) == [.tls, .http])
         #expect(machine.statuses.map(\.proof) == ["tls-alpn-01"])
-        machine.courses[job] = Course(failures: 1, retryAt: 1)
+        machine.courses[job] = ACMEOrderState(failures: 1, retryAt: 1)
         #expect(machine.challenges(for: job) == [.tls])
-        machine.courses[job] = Course(failures: 2, retryAt: 1)
+        machine.courses[job] = ACMEOrderState(failures: 2, retryAt: 1)
         #expect(machine.challenges(for: job) == [.http])
         // An operator asks for another attempt.
         machine.courses[job]?.retryAt = nil
@@ -150,17 +150,17 @@ import Testing
         let folder = String(cString: try #require(mkdtemp(&template)))
         defer { _ = PrivateDirectory.remove(folder) }
         let hook = "\(folder)/hook"
-        var section = Certificates()
+        var section = ACMESettings()
         section.dns = .init(means: .programs(present: hook, cleanup: hook))
         let missing = OrderSettings(section)
-        try FileBytes.replace(hook, with: Array("exit 1".utf8))
+        try FileOperations.replace(hook, with: Array("exit 1".utf8))
         #expect(!missing.isCurrent(section))
         let wrong = OrderSettings(section)
         #expect(wrong.isCurrent(section))
         chmod(hook, 0o755)
         #expect(!wrong.isCurrent(section))
         let runnable = OrderSettings(section)
-        try FileBytes.replace(hook, with: Array("exit 0".utf8))
+        try FileOperations.replace(hook, with: Array("exit 0".utf8))
         chmod(hook, 0o755)
         let right = OrderSettings(section)
         #expect(Set([missing, wrong, runnable, right].map(\.mark)).count == 4)

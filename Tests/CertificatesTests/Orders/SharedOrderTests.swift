@@ -45,7 +45,7 @@ import Testing
         #expect(agrees(cluster))
         // Orders that the dead node placed but had not yet replicated may be placed again.
         let orders = cluster.orders.values.reduce(0, +)
-        #expect(orders <= Self.names.count + 1 + CertificateMachine.parallelMax, "\(orders)")
+        #expect(orders <= Self.names.count + 1 + CertificateStateMachine.parallelMax, "\(orders)")
     }
 
     @Test(arguments: seeds) func two_sides_order_once_each_and_agree_when_they_meet(seed: UInt64) {
@@ -283,14 +283,14 @@ import Testing
 
     @Test func a_file_is_read_as_it_was_written_and_what_is_later_stays() throws {
         let later = Array("something that only a later release writes".utf8)
-        let text = RecordText(records: [record("a", 1), record("b", 7, "line\nline")], otherLines: [later])
-        let read = try RecordText(text.bytes)
+        let text = CertificateFileContents(records: [record("a", 1), record("b", 7, "line\nline")], otherLines: [later])
+        let read = try CertificateFileContents(text.bytes)
         #expect(read == text)
         for index in text.bytes.indices {
             var changed = text.bytes
             changed[index] ^= 1
-            #expect(throws: RecordText.Fault.self) { try RecordText(changed) }
+            #expect(throws: CertificateFileContents.ParseError.self) { try CertificateFileContents(changed) }
         }
-        #expect(throws: RecordText.Fault.damaged) { try RecordText([]) }
+        #expect(throws: CertificateFileContents.ParseError.damaged) { try CertificateFileContents([]) }
     }
 }

@@ -3,7 +3,7 @@
 /// Simulates cluster members and a CA on a virtual clock, deterministically from a seed.
 struct SimulatedCluster {
     struct Node {
-        var machine: CertificateMachine
+        var machine: CertificateStateMachine
         var isUp = true
         /// The node's start count.
         ///
@@ -17,15 +17,15 @@ struct SimulatedCluster {
         var clockError = 0
         var disk: [SharedRecord] = []
         var wakeAt: Duration?
-        var published = CertificateMachine.Published()
+        var published = CertificateStateMachine.Published()
         /// Assignments under way, by job.
-        var work: [CertificateJob: CertificateMachine.Assignment] = [:]
+        var work: [CertificateJob: CertificateStateMachine.Assignment] = [:]
     }
 
     private enum Action {
-        case event(CertificateMachine.Event)
+        case event(CertificateStateMachine.Event)
         case question([UInt8], from: Int)
-        case step(CertificateMachine.Assignment, stage: Int)
+        case step(CertificateStateMachine.Assignment, stage: Int)
     }
 
     static let authority = "https://ca.test/dir"
@@ -62,7 +62,7 @@ struct SimulatedCluster {
 
     init(count: Int, seed: UInt64, isShared: Bool = true) {
         state = seed &* 2 &+ 1
-        nodes = (0..<count).map { Node(machine: CertificateMachine(own: Self.name($0), isShared: isShared)) }
+        nodes = (0..<count).map { Node(machine: CertificateStateMachine(own: Self.name($0), isShared: isShared)) }
     }
 
     static func name(_ index: Int) -> String { "node-\(index)" }
@@ -72,7 +72,7 @@ struct SimulatedCluster {
         return .milliseconds(range.lowerBound + Int(state >> 33) % (range.count))
     }
 
-    private func moment(_ node: Int) -> CertificateMachine.Moment {
+    private func moment(_ node: Int) -> CertificateStateMachine.EventTime {
         .init(monotonic: now, wall: Self.beginning + nodes[node].clockError + Int(now.components.seconds))
     }
 
@@ -126,7 +126,7 @@ struct SimulatedCluster {
     }
 
     /// Sends an event to a node now.
-    mutating func give(_ node: Int, _ event: CertificateMachine.Event) {
+    mutating func give(_ node: Int, _ event: CertificateStateMachine.Event) {
         perform(nodes[node].machine.step(moment(node), event), of: node)
     }
 
@@ -170,7 +170,7 @@ struct SimulatedCluster {
         }
     }
 
-    private mutating func perform(_ effects: [CertificateMachine.Effect], of node: Int) {
+    private mutating func perform(_ effects: [CertificateStateMachine.Effect], of node: Int) {
         for effect in effects {
             switch effect {
             case .wake(let time): nodes[node].wakeAt = time
@@ -211,7 +211,7 @@ struct SimulatedCluster {
     /// Simulates one stage of an ACME order.
     ///
     /// The first response carries the server's time.
-    private mutating func work(_ assignment: CertificateMachine.Assignment, stage: Int, at node: Int) {
+    private mutating func work(_ assignment: CertificateStateMachine.Assignment, stage: Int, at node: Int) {
         let job = assignment.job
         switch stage {
         case 0:
@@ -232,7 +232,7 @@ struct SimulatedCluster {
             let order = assignment.order ?? "order \(orders[job.name] ?? 0) for \(job.name)"
             give(node, .progress(job, .init(key: "key", order: order)))
             var time = delay(20...2_000)
-            for part in (propagation[job.name] ?? .zero).parts(of: CertificateMachine.reporting) {
+            for part in (propagation[job.name] ?? .zero).parts(of: CertificateStateMachine.reporting) {
                 time += part
                 send(.event(.progress(job, .init(key: "key", order: order))), to: node, after: time)
             }
@@ -254,7 +254,7 @@ struct SimulatedCluster {
                 {"name":"\(job.name)","chain":"chain \(issued)","key":"key","notBefore":\(notBefore),\
                 "notAfter":\(notBefore + life + issued),"issuer":"ca","identifier":"a.b","account":"x"}
                 """
-            guard let certificate = JSONText.decode(IssuedCertificate.self, from: Array(text.utf8)) else { return }
+            guard let certificate = CanonicalJSON.decode(IssuedCertificate.self, from: Array(text.utf8)) else { return }
             give(node, .ended(job, .issued(certificate)))
         }
     }

@@ -5,15 +5,15 @@ import Testing
 @testable import Certificates
 
 @Suite("Certificate selection")
-struct CertificateChoiceTests {
+struct CertificateSelectorTests {
     private static let names = [["shop.example"], ["shop.example"], ["*.b.example", "c.example"], ["*.b.example"]]
-    private static let kinds: [KeyKinds] = [.p256, .rsa, .p256, .rsa]
+    private static let kinds: [CertificateKeyTypes] = [.p256, .rsa, .p256, .rsa]
 
-    private static func choice(_ ciphers: [String] = TLSCiphers.intermediate) -> CertificateChoice {
-        CertificateChoice(zip(names, kinds).map { ($0, $1) }, ciphers: ciphers)
+    private static func choice(_ ciphers: [String] = TLSCiphers.intermediate) -> CertificateSelector {
+        CertificateSelector(zip(names, kinds).map { ($0, $1) }, ciphers: ciphers)
     }
 
-    private static func hello(_ name: String?, _ kinds: KeyKinds, isOld: Bool = false) -> ClientHello {
+    private static func hello(_ name: String?, _ kinds: CertificateKeyTypes, isOld: Bool = false) -> ClientHello {
         var hello = ClientHello(serverName: name)
         hello.keyKinds = kinds
         hello.speaksTLS13 = !isOld
@@ -50,7 +50,7 @@ struct CertificateChoiceTests {
         #expect(!choice.isElsewhere("shop.example", than: 1))
         #expect(!choice.isElsewhere("a.b.example", than: 3))
         #expect(!choice.isElsewhere("unknown.example", than: 0))
-        var shown = ShownCertificate(choice, place: 0)
+        var shown = PresentedCertificate(choice, place: 0)
         let verdicts = ["shop.example", "c.example", "c.example", "shop.example"].map { host in
             Array(host.utf8).withUnsafeBytes { shown.isElsewhere($0) }
         }

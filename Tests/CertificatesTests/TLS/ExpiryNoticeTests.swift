@@ -2,12 +2,12 @@ import Testing
 
 @testable import Certificates
 
-@Suite struct ExpiryNoticeTests {
+@Suite struct ExpiryWarningTests {
     private static let day = 86_400
 
     @Test func what_lives_long_is_named_two_weeks_before_its_end() {
         func text(_ daysLeft: Int, of days: Int) -> String? {
-            ExpiryNotice.text("/a.pem", from: 0, to: days * Self.day, at: (days - daysLeft) * Self.day)
+            ExpiryWarning.text("/a.pem", from: 0, to: days * Self.day, at: (days - daysLeft) * Self.day)
         }
         #expect(text(15, of: 90) == nil && text(14, of: 90) == nil)
         #expect(text(13, of: 90) == "/a.pem expires on 1970-04-01 00:00 UTC; renew it")
@@ -17,7 +17,7 @@ import Testing
     }
 
     @Test func the_log_is_told_when_something_arises_and_again_as_long_as_it_lasts() {
-        var told = ToldReasons(interval: 60)
+        var told = RepeatedLogThrottle(interval: 60)
         #expect(told.untold(["a"], at: 0) == ["a"])
         #expect(told.untold(["a", "b"], at: 30) == ["b"])
         #expect(told.untold(["a", "b"], at: 60) == ["a"])

@@ -18,7 +18,7 @@ struct FileContentTests {
         try #require(ftruncate(descriptor, sizeMax) == 0)
         #expect(try FileContent(path: path, sizeMax: sizeMax).bytes.count == sizeMax)
         try #require(ftruncate(descriptor, sizeMax + 1) == 0)
-        let fault = #expect(throws: TLSFault.self) { try FileContent(path: path, sizeMax: sizeMax) }
+        let fault = #expect(throws: TLSFileError.self) { try FileContent(path: path, sizeMax: sizeMax) }
         #expect(fault?.description.contains("is larger than \(mebibytes) MiB;") == true)
     }
 }

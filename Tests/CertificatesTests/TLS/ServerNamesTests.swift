@@ -4,16 +4,16 @@ import Testing
 @testable import Certificates
 
 @Suite("Certificate lookup by SNI")
-struct ServerNamesTests {
-    private let names = ServerNames([
+struct ServerNameIndexTests {
+    private let names = ServerNameIndex([
         ["first.example", "shared.example"], ["*.b.example", "*.shared.example"], ["x.b.example", "shared.example"],
         ["*.example"],
     ])
 
     @Test func clients_that_ask_for_no_name_get_the_certificate_of_an_address() {
-        let names = ServerNames([["a.test"], ["b.test"], ["203.0.113.7"]])
+        let names = ServerNameIndex([["a.test"], ["b.test"], ["203.0.113.7"]])
         #expect(names.place(for: nil) == 2 && names.place(for: "b.test") == 1 && names.place(for: "c.test") == 0)
-        #expect(ServerNames([["a.test"], ["b.test"]]).place(for: nil) == 0)
+        #expect(ServerNameIndex([["a.test"], ["b.test"]]).place(for: nil) == 0)
     }
 
     @Test func addresses_have_the_names_by_which_authorities_ask() {
@@ -45,13 +45,13 @@ struct ServerNamesTests {
     func escaped() {
         let names = ["spiffe://a/b?c=d", "a;URI=b,Hash=\"c\"", "a\r\n\u{e9}\u{7f} "]
         let expected = ["spiffe://a/b?c=d", "a%3bURI=b%2cHash=%22c%22", "a%0d%0a%c3%a9%7f%20"]
-        #expect(names.map { ClientCertificateField.escaped($0.utf8) } == expected)
-        #expect(ClientCertificateField.escaped(Array(repeating: 0x61, count: 10_000)).utf8.count == 1_024)
+        #expect(names.map { ClientCertificateHeader.escaped($0.utf8) } == expected)
+        #expect(ClientCertificateHeader.escaped(Array(repeating: 0x61, count: 10_000)).utf8.count == 1_024)
     }
 
     @Test("dates are formatted in UTC")
     func days() {
-        #expect(CalendarDay.text(0) == "1970-01-01 00:00 UTC")
-        #expect(CalendarDay.text(1_709_251_199) == "2024-02-29 23:59 UTC")
+        #expect(UTCDateFormat.text(0) == "1970-01-01 00:00 UTC")
+        #expect(UTCDateFormat.text(1_709_251_199) == "2024-02-29 23:59 UTC")
     }
 }

@@ -3,12 +3,12 @@ import Testing
 
 @testable import Certificates
 
-@Suite struct SubjectTextTests {
+@Suite struct SubjectFormatterTests {
     @Test func what_is_no_certificate_has_none() {
         for bytes: [UInt8] in [
             [], [0x30], [0x30, 0x84, 0xFF, 0xFF, 0xFF, 0xFF], [0x30, 0x82, 0xFF], [0x30, 0x02, 0x30, 0x00],
         ] {
-            #expect(SubjectText.text(der: bytes) == "")
+            #expect(SubjectFormatter.text(der: bytes) == "")
         }
     }
 
@@ -41,11 +41,11 @@ import Testing
             }
             let start: [UInt8] = [0xA0, 3, 2, 1, 2, 2, 1, 5, 0x30, 0, 0x30, 0, 0x30, 0]
             let certificate = DERWriter.value(0x30, DERWriter.value(0x30, start + DERWriter.value(0x30, relatives)))
-            let text = SubjectText.text(der: certificate)
+            let text = SubjectFormatter.text(der: certificate)
             try #require(text.utf8.allSatisfy { (0x20...0x7E).contains($0) })
             let expected = names.isEmpty ? [[]] : names.reversed().map { Array("CN=\($0)".utf8) }
             try #require(Self.parts(of: text) == expected, "\(names)")
-            let changed = SubjectText.text(
+            let changed = SubjectFormatter.text(
                 der: maker.mutated(certificate, pieces: ["\0", "\u{30}", "\u{31}", "\u{C}"])
             )
             try #require(changed.utf8.allSatisfy { (0x20...0x7E).contains($0) })

@@ -14,7 +14,7 @@ import Testing
             self.watch = NIOLockedValueBox(FileWatch([path]))
         }
 
-        func load() throws { if self.isBad.withLockedValue({ $0 }) { throw TLSFault("a", "bad") } }
+        func load() throws { if self.isBad.withLockedValue({ $0 }) { throw TLSFileError("a", "bad") } }
     }
 
     @Test func what_kept_files_from_being_read_may_be_over_without_a_change_of_theirs() {
@@ -32,7 +32,7 @@ import Testing
     }
 
     @Test func too_many_open_files_have_a_remedy_of_their_own() {
-        #expect(TLSFault.unreadable("a", EMFILE).text.hasSuffix("more open files (LimitNOFILE= of its unit)"))
-        #expect(TLSFault.unreadable("a", ENOENT).text.hasSuffix("check the path"))
+        #expect(TLSFileError.unreadable("a", EMFILE).text.hasSuffix("more open files (LimitNOFILE= of its unit)"))
+        #expect(TLSFileError.unreadable("a", ENOENT).text.hasSuffix("check the path"))
     }
 }

@@ -11,8 +11,8 @@ struct AddressTests {
         try #require(PeerAddress(try SocketAddress(ipAddress: ip, port: port)))
     }
 
-    private func own(_ bound: String, advertise: String? = nil, seeds: [PeerAddress] = []) throws -> OwnAddresses? {
-        OwnAddresses(
+    private func own(_ bound: String, advertise: String? = nil, seeds: [PeerAddress] = []) throws -> LocalGossipAddresses? {
+        LocalGossipAddresses(
             bound: try SocketAddress(ipAddress: bound, port: 7_946),
             advertise: try advertise.map { try SocketAddress(ipAddress: $0, port: 0) },
             seeds: seeds
@@ -50,13 +50,13 @@ struct AddressTests {
     @Test("a remote seed takes precedence over a local one in any order")
     func grounds() throws {
         let bound = try SocketAddress(ipAddress: "0.0.0.0", port: 7_946)
-        let own = OwnAddresses.hostAddresses().compactMap { $0.count == 4 ? PeerAddress(bytes: $0, port: 7_946) : nil }
+        let own = LocalGossipAddresses.hostAddresses().compactMap { $0.count == 4 ? PeerAddress(bytes: $0, port: 7_946) : nil }
         for other in own where !other.isLoopback {
             // A local address is its own source address. Here it stands in for a remote seed.
-            let found = OwnAddresses(bound: bound, advertise: nil, seeds: own, isHere: { $0 != other })
+            let found = LocalGossipAddresses(bound: bound, advertise: nil, seeds: own, isHere: { $0 != other })
             #expect(try #require(found).grounds == .wayToSeed)
             #expect(found?.advertised == other)
-            let here = OwnAddresses(bound: bound, advertise: nil, seeds: [other], isHere: { _ in true })
+            let here = LocalGossipAddresses(bound: bound, advertise: nil, seeds: [other], isHere: { _ in true })
             #expect(try #require(here).grounds == .ownSeed)
             #expect(here?.advertised == other)
         }
@@ -95,8 +95,8 @@ struct AddressTests {
     func follows(before: String, after: String, host: [String], expected: String) throws {
         let bytes = Set(try host.map { try self.peer($0).bytes })
         let bound = try SocketAddress(ipAddress: "0.0.0.0", port: 7_946)
-        let old = OwnAddresses(bound: bound, advertised: try self.peer(before), grounds: .defaultRoute)
-        let new = OwnAddresses(bound: bound, advertised: try self.peer(after), grounds: .defaultRoute)
+        let old = LocalGossipAddresses(bound: bound, advertised: try self.peer(before), grounds: .defaultRoute)
+        let new = LocalGossipAddresses(bound: bound, advertised: try self.peer(after), grounds: .defaultRoute)
         #expect(try new.keeping(old, hostAddresses: bytes).all == [self.peer(expected)])
     }
 
@@ -104,13 +104,13 @@ struct AddressTests {
     func followsBoth() throws {
         let bound = try SocketAddress(ipAddress: "::", port: 7_946)
         let (four, six, next) = (try self.peer("10.0.0.1"), try self.peer("fd00::1"), try self.peer("fd00::2"))
-        let old = OwnAddresses(bound: bound, advertised: four, second: six, grounds: .defaultRoute)
-        let moved = OwnAddresses(bound: bound, advertised: next, second: four, grounds: .defaultRoute)
+        let old = LocalGossipAddresses(bound: bound, advertised: four, second: six, grounds: .defaultRoute)
+        let moved = LocalGossipAddresses(bound: bound, advertised: next, second: four, grounds: .defaultRoute)
         #expect(moved.keeping(old, hostAddresses: [four.bytes, six.bytes, next.bytes]).all == [four, six])
         #expect(moved.keeping(old, hostAddresses: [four.bytes, next.bytes]).all == [four, next])
-        let alone = OwnAddresses(bound: bound, advertised: next, grounds: .defaultRoute)
+        let alone = LocalGossipAddresses(bound: bound, advertised: next, grounds: .defaultRoute)
         #expect(alone.keeping(old, hostAddresses: [next.bytes]).all == [next])
-        let better = OwnAddresses(bound: bound, advertised: next, second: four, grounds: .wayToSeed)
+        let better = LocalGossipAddresses(bound: bound, advertised: next, second: four, grounds: .wayToSeed)
         #expect(better.keeping(old, hostAddresses: [four.bytes, six.bytes, next.bytes]).all == [next, four])
     }
 
@@ -146,16 +146,16 @@ struct AddressTests {
 }
 
 @Suite("Seed table")
-struct SeedBookTests {
+struct SeedTableTests {
     private typealias Failure = HostLookup.Failure
 
     private func peer(_ ip: String) throws -> PeerAddress {
         try #require(PeerAddress(try SocketAddress(ipAddress: ip, port: 7_946)))
     }
 
-    private func own() throws -> OwnAddresses {
+    private func own() throws -> LocalGossipAddresses {
         try #require(
-            OwnAddresses(bound: SocketAddress(ipAddress: "10.0.0.1", port: 7_946), advertise: nil, seeds: [])
+            LocalGossipAddresses(bound: SocketAddress(ipAddress: "10.0.0.1", port: 7_946), advertise: nil, seeds: [])
         )
     }
 
@@ -163,7 +163,7 @@ struct SeedBookTests {
 
     @Test("an unresolved seed is represented by a placeholder")
     func standsIn() throws {
-        var book = SeedBook(self.seeds)
+        var book = SeedTable(self.seeds)
         #expect(try book.addresses(for: self.own()).map(\.isUnspecified) == [true])
         #expect(book.isIncomplete)
         let missing = book.receive(
@@ -182,7 +182,7 @@ struct SeedBookTests {
 
     @Test("addresses survive a failed lookup and follow a changed one")
     func remembers() throws {
-        var book = SeedBook(self.seeds)
+        var book = SeedTable(self.seeds)
         _ = book.receive(
             .init(
                 addresses: [.success([try self.peer("10.0.0.2")]), .success([try self.peer("10.0.0.3")])],
@@ -199,7 +199,7 @@ struct SeedBookTests {
 
     @Test("local, unreachable and duplicate addresses are excluded")
     func leavesOut() throws {
-        var book = SeedBook(self.seeds)
+        var book = SeedTable(self.seeds)
         let addresses = try ["10.0.0.1", "2001:db8::1", "0.0.0.0", "10.0.0.2", "10.0.0.2"].map { try self.peer($0) }
         _ = book.receive(.init(addresses: [.success(addresses), .success(addresses)], hostAddresses: []), now: .zero)
         #expect(try book.addresses(for: self.own()) == [self.peer("10.0.0.2")])
@@ -212,7 +212,7 @@ struct SeedBookTests {
 
     @Test("a local seed stays local while its interface is down")
     func ownSeed() throws {
-        var book = SeedBook(self.seeds)
+        var book = SeedTable(self.seeds)
         let (own, other) = (try self.peer("10.0.0.1"), try self.peer("10.0.0.2"))
         _ = book.receive(
             .init(addresses: [.success([own]), .success([other])], hostAddresses: [own.bytes]),
@@ -226,7 +226,7 @@ struct SeedBookTests {
     @Test("an IP literal resolves without DNS, and an invalid name fails")
     func looksUp() throws {
         func found(_ host: String) throws -> [PeerAddress] {
-            try SeedBook.addresses(of: .init(host: host, port: 7_946))
+            try SeedTable.addresses(of: .init(host: host, port: 7_946))
         }
         #expect(try found("127.0.0.1") == [self.peer("127.0.0.1")])
         #expect(try found("::ffff:127.0.0.1") == [self.peer("127.0.0.1")])

@@ -13,7 +13,7 @@ struct SeedLookupTests {
 
     private func lookup(
         _ loop: any EventLoop,
-        _ find: @escaping @Sendable ([ClusterSettings.Seed]) -> SeedBook.Findings
+        _ find: @escaping @Sendable ([ClusterSettings.Seed]) -> SeedTable.LookupResult
     ) -> SeedLookup {
         var settings = SeedLookup.Intervals()
         settings.find = find

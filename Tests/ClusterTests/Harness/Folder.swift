@@ -6,7 +6,7 @@ import Testing
 @testable import Cluster
 
 /// A temporary directory, which is removed with this object.
-final class Folder: Sendable {
+final class TestStateDirectory: Sendable {
     let path: String
 
     init() throws {
@@ -37,7 +37,7 @@ final class Folder: Sendable {
     /// Writes a file, and returns its path.
     @discardableResult
     func write(_ name: String, _ text: String) throws -> String {
-        try FileBytes.replace("\(self.path)/\(name)", with: Array(text.utf8))
+        try FileOperations.replace("\(self.path)/\(name)", with: Array(text.utf8))
         return "\(self.path)/\(name)"
     }
 
@@ -50,7 +50,7 @@ final class Folder: Sendable {
     @discardableResult
     func writeKeys(_ numbers: UInt64..., name: String = "cluster.key") throws -> ClusterSettings.Security {
         let texts = numbers.map { number in
-            var generator = NumberedGenerator(state: number)
+            var generator = DeterministicGenerator(state: number)
             return ClusterKey.newText(using: &generator)
         }
         return .keyFile(try self.write(name, texts.joined(separator: "\n")))
@@ -58,7 +58,7 @@ final class Folder: Sendable {
 }
 
 /// Random numbers that are the same for the same seed (SplitMix64).
-struct NumberedGenerator: RandomNumberGenerator {
+struct DeterministicGenerator: RandomNumberGenerator {
     var state: UInt64
 
     mutating func next() -> UInt64 {

@@ -5,7 +5,7 @@ import NIOPosix
 @testable import Cluster
 
 /// A TCP server that sends the same bytes on each connection, whatever it receives.
-final class Listener: Sendable {
+final class FixedReplyServer: Sendable {
     /// The number of accepted connections, and how many of these the other side has ended.
     struct Record: Sendable {
         var opened = 0
@@ -32,18 +32,18 @@ final class Listener: Sendable {
     }
 
     /// Listens at a port that the kernel chooses, and sends these bytes on each connection.
-    static func open(saying words: [UInt8] = []) async throws -> Listener {
+    static func open(saying words: [UInt8] = []) async throws -> FixedReplyServer {
         let record = Watched(Record())
         let connections = NIOLockedValueBox<[any Channel]>([])
         let channel = try await ServerBootstrap(group: MultiThreadedEventLoopGroup.singleton)
             .childChannelInitializer { channel in
                 connections.withLockedValue { $0.append(channel) }
                 return channel.eventLoop.makeCompletedFuture {
-                    try channel.pipeline.syncOperations.addHandler(Talker(words: words, record: record))
+                    try channel.pipeline.syncOperations.addHandler(ReplyHandler(words: words, record: record))
                 }
             }
             .bind(host: "127.0.0.1", port: 0).get()
-        return try Listener(channel: channel, record: record, connections: connections)
+        return try FixedReplyServer(channel: channel, record: record, connections: connections)
     }
 
     /// Closes the listener and all connections.
@@ -52,7 +52,7 @@ final class Listener: Sendable {
         for channel in [self.channel] + connections { try? await channel.close() }
     }
 
-    private final class Talker: ChannelInboundHandler {
+    private final class ReplyHandler: ChannelInboundHandler {
         typealias InboundIn = ByteBuffer
         typealias OutboundOut = ByteBuffer
 

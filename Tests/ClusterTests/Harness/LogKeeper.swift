@@ -2,7 +2,7 @@ import Logging
 import NIOConcurrencyHelpers
 
 /// Records log lines.
-final class LogKeeper: Sendable {
+final class ClusterLogRecorder: Sendable {
     private let kept = Watched<[String]>([])
 
     var lines: [String] { self.kept.value }

@@ -11,7 +11,7 @@ enum Loopback {
 
     /// A port that nobody listens on.
     static func freePort() async throws -> Int {
-        let wire = try await Wire.open()
+        let wire = try await RecordingUDPRelay.open()
         let port = wire.address.port ?? 0
         try await wire.close()
         return port

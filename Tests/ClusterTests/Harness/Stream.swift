@@ -4,7 +4,7 @@ import NIOPosix
 @testable import Cluster
 
 /// A raw TCP connection that records the bytes it receives.
-final class Stream: Sendable {
+final class RawGossipConnection: Sendable {
     let received: Watched<[UInt8]>
     let isClosed: Watched<Bool>
     private let channel: any Channel
@@ -15,17 +15,17 @@ final class Stream: Sendable {
         self.isClosed = isClosed
     }
 
-    static func connect(to seed: ClusterSettings.Seed) async throws -> Stream {
+    static func connect(to seed: ClusterSettings.Seed) async throws -> RawGossipConnection {
         let received = Watched<[UInt8]>([])
         let isClosed = Watched(false)
         let channel = try await ClientBootstrap(group: MultiThreadedEventLoopGroup.singleton)
             .channelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {
-                    try channel.pipeline.syncOperations.addHandler(Keeper(received: received, isClosed: isClosed))
+                    try channel.pipeline.syncOperations.addHandler(Recorder(received: received, isClosed: isClosed))
                 }
             }
             .connect(host: seed.host, port: seed.port).get()
-        return Stream(channel: channel, received: received, isClosed: isClosed)
+        return RawGossipConnection(channel: channel, received: received, isClosed: isClosed)
     }
 
     func send(_ bytes: [UInt8]) async throws {
@@ -36,7 +36,7 @@ final class Stream: Sendable {
         try? await self.channel.close()
     }
 
-    private final class Keeper: ChannelInboundHandler {
+    private final class Recorder: ChannelInboundHandler {
         typealias InboundIn = ByteBuffer
 
         private let received: Watched<[UInt8]>

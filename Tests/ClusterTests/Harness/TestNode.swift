@@ -10,10 +10,10 @@ import ServiceLifecycle
 /// A node of a test's cluster, which records what it learns.
 final class TestNode: Sendable {
     /// The events that the node's hooks received.
-    struct Told: Sendable {
+    struct Observed: Sendable {
         var views: [ClusterView] = []
         var loads: [MemberIdentity: [LoadReport]] = [:]
-        var opinions: [MemberIdentity: [Opinion]] = [:]
+        var opinions: [MemberIdentity: [HealthReport]] = [:]
         var gone: [MemberIdentity] = []
         var joins = 0
         /// The members that the node knew when it had joined.
@@ -22,11 +22,11 @@ final class TestNode: Sendable {
         /// The hashes of other members' certificate records.
         var digests: [String: UInt64] = [:]
         /// The active overrides at the moment when the node had joined.
-        var decisionsWhenJoined: [Decision] = []
+        var decisionsWhenJoined: [BackendOverride] = []
 
         var view: ClusterView? { self.views.last }
         /// The overrides that add or remove backends.
-        var additions: [Decision] { (self.view?.decisions ?? []).filter { $0.kind == .addition } }
+        var additions: [BackendOverride] { (self.view?.decisions ?? []).filter { $0.kind == .addition } }
 
         /// The names of the other live members.
         var others: [String] {
@@ -39,15 +39,15 @@ final class TestNode: Sendable {
     }
 
     let name: String
-    let told = Watched(Told())
+    let told = Watched(Observed())
     let load = NIOLockedValueBox(LoadReport())
-    let opinions = NIOLockedValueBox<[Opinion]>([])
+    let opinions = NIOLockedValueBox<[HealthReport]>([])
     /// The node's simulated DNS results.
-    let names = NIOLockedValueBox<[NameList.Question: NameList]>([:])
+    let names = NIOLockedValueBox<[PeerLookupResult.Question: PeerLookupResult]>([:])
     /// The certificate response, which is appended to the echoed request.
     let certificates = NIOLockedValueBox<[UInt8]?>(nil)
     let service: ClusterService
-    let log = LogKeeper()
+    let log = ClusterLogRecorder()
     private let group: ServiceGroup
     private let task: NIOLockedValueBox<Task<Void, any Error>?>
 
@@ -82,7 +82,7 @@ final class TestNode: Sendable {
         var settings = ClusterSettings(
             nodeName: name,
             epoch: epoch,
-            facts: NodeFacts(host: "host", zone: "here", version: "1"),
+            facts: MemberMetadata(host: "host", zone: "here", version: "1"),
             bindAddress: isAlone ? nil : try bind ?? SocketAddress(ipAddress: "127.0.0.1", port: 0),
             advertise: advertise,
             seeds: seeds,
@@ -161,21 +161,21 @@ final class TestNode: Sendable {
     }
 
     /// Waits until an override is active here.
-    func untilDecided(_ subject: Decision.Subject, _ value: UInt32?) async throws {
+    func untilDecided(_ subject: BackendOverride.Subject, _ value: UInt32?) async throws {
         try await self.told.until { told in
             told.view.map { $0.decisions.first { $0.subject == subject }?.value == value } ?? false
         }
     }
 
     /// Waits until exactly these backend additions and removals are active.
-    func untilListed(_ changes: [Decision.Subject: UInt32]) async throws {
+    func untilListed(_ changes: [BackendOverride.Subject: UInt32]) async throws {
         try await self.told.until { told in
             told.additions.count == changes.count && told.additions.allSatisfy { changes[$0.subject] == $0.value }
         }
     }
 
     /// Waits until this many packets or transfers were dropped for a reason.
-    func untilDropped(_ transport: TrafficCount.Transport, _ fault: PacketFault, atLeast count: UInt64) async throws {
+    func untilDropped(_ transport: TrafficCount.Transport, _ fault: PacketDropReason, atLeast count: UInt64) async throws {
         while true {
             let dropped = await self.service.report().traffic.first {
                 $0.transport == transport && $0.outcome == fault.name

@@ -7,7 +7,7 @@ import NIOPosix
 /// A NAT in front of one node, for UDP and TCP.
 ///
 /// Source and destination are both translated, so neither the node nor its peers see each other's real addresses.
-final class Translator: Sendable {
+final class TestNAT: Sendable {
     /// The address for peers, which is the same for UDP and TCP.
     let address: SocketAddress
     private let datagrams: any Channel
@@ -34,13 +34,13 @@ final class Translator: Sendable {
     var seed: ClusterSettings.Seed { .init(host: self.address.ipAddress ?? "", port: self.address.port ?? 0) }
 
     /// Opens both sockets at one port of the kernel's choice.
-    static func open() async throws -> Translator {
+    static func open() async throws -> TestNAT {
         let state = NIOLockedValueBox(State())
         while true {
             let datagrams = try await DatagramBootstrap(group: MultiThreadedEventLoopGroup.singleton)
                 .channelInitializer { channel in
                     channel.eventLoop.makeCompletedFuture {
-                        try channel.pipeline.syncOperations.addHandler(Outer(state: state))
+                        try channel.pipeline.syncOperations.addHandler(PeerHandler(state: state))
                     }
                 }
                 .bind(host: "127.0.0.1", port: 0).get()
@@ -49,7 +49,7 @@ final class Translator: Sendable {
                 .childChannelOption(.autoRead, value: false)
                 .childChannelInitializer { Self.connect($0, state) }
                 .bind(to: address).get()
-            if let streams { return try Translator(datagrams: datagrams, streams: streams, state: state) }
+            if let streams { return try TestNAT(datagrams: datagrams, streams: streams, state: state) }
             // Another process has the port for TCP.
             try await datagrams.close()
         }
@@ -85,7 +85,7 @@ final class Translator: Sendable {
     }
 
     /// Receives the peers' datagrams.
-    private final class Outer: ChannelInboundHandler {
+    private final class PeerHandler: ChannelInboundHandler {
         typealias InboundIn = AddressedEnvelope<ByteBuffer>
 
         private let state: NIOLockedValueBox<State>
@@ -115,7 +115,7 @@ final class Translator: Sendable {
             DatagramBootstrap(group: front.eventLoop)
                 .channelInitializer { channel in
                     channel.eventLoop.makeCompletedFuture {
-                        try channel.pipeline.syncOperations.addHandler(Inner(front: front, source: source))
+                        try channel.pipeline.syncOperations.addHandler(NodeHandler(front: front, source: source))
                     }
                 }
                 .bind(host: "127.0.0.1", port: 0)
@@ -131,7 +131,7 @@ final class Translator: Sendable {
     }
 
     /// Receives the node's datagrams to one peer.
-    private final class Inner: ChannelInboundHandler {
+    private final class NodeHandler: ChannelInboundHandler {
         typealias InboundIn = AddressedEnvelope<ByteBuffer>
 
         private let front: any Channel

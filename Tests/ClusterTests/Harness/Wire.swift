@@ -5,7 +5,7 @@ import NIOPosix
 @testable import Cluster
 
 /// A raw UDP socket that records and forwards the datagrams it receives.
-final class Wire: Sendable {
+final class RecordingUDPRelay: Sendable {
     let address: SocketAddress
     /// All received datagrams.
     let received: Watched<[[UInt8]]>
@@ -20,7 +20,7 @@ final class Wire: Sendable {
         self.target = target
     }
 
-    static func open(port: Int = 0) async throws -> Wire {
+    static func open(port: Int = 0) async throws -> RecordingUDPRelay {
         let received = Watched<[[UInt8]]>([])
         let target = NIOLockedValueBox<SocketAddress?>(nil)
         let channel = try await DatagramBootstrap(group: MultiThreadedEventLoopGroup.singleton)
@@ -30,7 +30,7 @@ final class Wire: Sendable {
                 }
             }
             .bind(host: "127.0.0.1", port: port).get()
-        return try Wire(channel: channel, received: received, target: target)
+        return try RecordingUDPRelay(channel: channel, received: received, target: target)
     }
 
     /// Forwards datagrams to this address from now on.

@@ -7,13 +7,13 @@ import Testing
 @testable import Cluster
 
 @Suite("Override persistence", .timeLimit(.minutes(3)))
-struct DecisionKeeperTests {
+struct OverridePersisterTests {
     private func keeper(
-        _ folder: Folder,
+        _ folder: TestStateDirectory,
         retryPause: TimeAmount = .seconds(10),
-        patience: TimeAmount = DecisionKeeper.patience
-    ) -> DecisionKeeper {
-        DecisionKeeper(
+        patience: TimeAmount = OverridePersister.patience
+    ) -> OverridePersister {
+        OverridePersister(
             in: folder.path,
             nodeName: "one",
             heritage: .nobody,
@@ -24,14 +24,14 @@ struct DecisionKeeperTests {
     }
 
     /// The overrides on disk.
-    private func saved(_ folder: Folder) -> [Decision] {
-        DecisionFile(.override, in: folder.path, nodeName: "one").read(isHeir: false).text.decisions
+    private func saved(_ folder: TestStateDirectory) -> [BackendOverride] {
+        OverrideFile(.override, in: folder.path, nodeName: "one").read(isHeir: false).text.decisions
     }
 
-    private func decisions(_ count: Int) -> [Decision] {
+    private func decisions(_ count: Int) -> [BackendOverride] {
         (0..<count).map {
-            Decision(
-                subject: Decision.Subject(pool: "api", backend: "b\($0)", property: .weight),
+            BackendOverride(
+                subject: BackendOverride.Subject(pool: "api", backend: "b\($0)", property: .weight),
                 value: 1,
                 time: HybridTime(milliseconds: UInt64($0)),
                 origin: "one"
@@ -41,7 +41,7 @@ struct DecisionKeeperTests {
 
     @Test("the last of many rapid changes is saved")
     func keepsLast() async throws {
-        let folder = try Folder()
+        let folder = try TestStateDirectory()
         let keeper = self.keeper(folder)
         let loop = keeper.eventLoop
         let trouble = try await loop.flatSubmit {
@@ -57,7 +57,7 @@ struct DecisionKeeperTests {
 
     @Test("waiting for a hung disk times out, and later changes are saved")
     func hangs() async throws {
-        let folder = try Folder()
+        let folder = try TestStateDirectory()
         let keeper = self.keeper(folder, patience: .milliseconds(10))
         let loop = keeper.eventLoop
         let path = "\(folder.path)/overrides-one.txt"
@@ -80,7 +80,7 @@ struct DecisionKeeperTests {
 
     @Test("a hung disk does not block startup, and the file is not overwritten")
     func hangsAtStart() async throws {
-        let folder = try Folder()
+        let folder = try TestStateDirectory()
         let keeper = self.keeper(folder, patience: .milliseconds(200))
         let loop = keeper.eventLoop
         let path = "\(folder.path)/overrides-one.txt"
@@ -90,7 +90,7 @@ struct DecisionKeeperTests {
         let found = try await keeper.find()
         #expect(found.map(\.own) == [.unreadable("disk I/O timed out"), .unreadable("disk I/O timed out")])
         let trouble = try await loop.flatSubmit {
-            _ = keeper.restore(found, log: LogKeeper().logger)
+            _ = keeper.restore(found, log: ClusterLogRecorder().logger)
             keeper.keep(self.decisions(1)) { _ in }
             return keeper.whenKept(.override)
         }.get()
@@ -100,7 +100,7 @@ struct DecisionKeeperTests {
 
     @Test("a failed write is retried once space is available")
     func retries() async throws {
-        let folder = try Folder()
+        let folder = try TestStateDirectory()
         let keeper = self.keeper(folder, retryPause: .milliseconds(10))
         let failures = Watched(0)
         let draft = "\(folder.path)/overrides-one.txt.new"
@@ -115,7 +115,7 @@ struct DecisionKeeperTests {
 
     @Test("each failed write is reported once")
     func tellsFailure() async throws {
-        let folder = try Folder()
+        let folder = try TestStateDirectory()
         let keeper = self.keeper(folder)
         let failures = Watched<[String]>([])
         let path = "\(folder.path)/overrides-one.txt"

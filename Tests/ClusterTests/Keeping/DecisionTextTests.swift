@@ -5,12 +5,12 @@ import Testing
 @testable import Cluster
 
 @Suite("Override file format")
-struct DecisionTextTests {
-    private func decisions(_ generator: inout InputMaker) -> [Decision] {
+struct OverrideFileContentsTests {
+    private func decisions(_ generator: inout FuzzInputGenerator) -> [BackendOverride] {
         let names = ["", "api", "10.0.1.10:8000", "[::1]:80", "with space", "ü 100%\n", "%", "-", "a/../b"]
         return (0..<Int.random(in: 0...8, using: &generator)).map { _ in
-            Decision(
-                subject: Decision.Subject(
+            BackendOverride(
+                subject: BackendOverride.Subject(
                     pool: names.randomElement(using: &generator) ?? "",
                     backend: names.randomElement(using: &generator) ?? "",
                     property: Bool.random(using: &generator) ? .weight : .drain
@@ -31,8 +31,8 @@ struct DecisionTextTests {
         let others = ["", "max_connections 5 1.0 - a web b", "drain 1 1.0 - one api b more", "end 7 0"]
             .map { Array($0.utf8) }
         try await tryInputs(300) { maker in
-            let kept = DecisionText(self.decisions(&maker), otherLines: maker.chance(50) ? [] : others)
-            try #require(try DecisionText(kept.bytes(.override), .override) == kept)
+            let kept = OverrideFileContents(self.decisions(&maker), otherLines: maker.chance(50) ? [] : others)
+            try #require(try OverrideFileContents(kept.bytes(.override), .override) == kept)
         }
     }
 
@@ -44,11 +44,11 @@ struct DecisionTextTests {
         let pieces = [" ", "-", "%", "%20", "0", "4294967296", ".", "+", "drain ", "\r"]
         try await tryInputs(2_000) { maker in
             let line = maker.mutated(maker.element(lines), changes: 2, pieces: pieces).utf8.filter { $0 != 10 }
-            let read = try DecisionText(DecisionText(otherLines: [line]).bytes(.override), .override)
+            let read = try OverrideFileContents(OverrideFileContents(otherLines: [line]).bytes(.override), .override)
             try #require(read.decisions.count + read.otherLines.count == 1)
             if read.decisions.isEmpty { try #require(read.otherLines == [line]) }
             try #require(
-                try DecisionText(read.bytes(.override), .override) == read,
+                try OverrideFileContents(read.bytes(.override), .override) == read,
                 "\(String(decoding: line, as: UTF8.self))"
             )
         }
@@ -56,13 +56,13 @@ struct DecisionTextTests {
 
     @Test("the output matches the documented format")
     func form() {
-        let drain = Decision(
-            subject: Decision.Subject(pool: "api", backend: "10.0.1.10:8000", property: .drain),
+        let drain = BackendOverride(
+            subject: BackendOverride.Subject(pool: "api", backend: "10.0.1.10:8000", property: .drain),
             value: 1,
             time: HybridTime(milliseconds: 1_764_057_600_000),
             origin: "lb 1"
         )
-        let bytes = DecisionText([drain]).bytes(.override)
+        let bytes = OverrideFileContents([drain]).bytes(.override)
         let lines = String(decoding: bytes, as: UTF8.self).split(separator: "\n")
         #expect(lines.count == 3)
         #expect(lines[0] == "apus overrides 1")
@@ -72,30 +72,30 @@ struct DecisionTextTests {
 
     @Test("any truncation or modification is detected")
     func damage() throws {
-        var generator = InputMaker(seed: 4)
-        let whole = DecisionText(self.decisions(&generator) + self.decisions(&generator)).bytes(.override)
+        var generator = FuzzInputGenerator(seed: 4)
+        let whole = OverrideFileContents(self.decisions(&generator) + self.decisions(&generator)).bytes(.override)
         for count in whole.indices {
-            #expect(throws: DecisionText.Fault.damaged) { try DecisionText(Array(whole[..<count]), .override) }
+            #expect(throws: OverrideFileContents.ParseError.damaged) { try OverrideFileContents(Array(whole[..<count]), .override) }
             var changed = whole
             changed[count] ^= 1
-            #expect(throws: DecisionText.Fault.damaged) { try DecisionText(changed, .override) }
+            #expect(throws: OverrideFileContents.ParseError.damaged) { try OverrideFileContents(changed, .override) }
         }
     }
 
     @Test("mutated contents are rejected")
     func damageTrials() async throws {
         try await tryInputs(500) { maker in
-            let whole = DecisionText(self.decisions(&maker)).bytes(.override)
+            let whole = OverrideFileContents(self.decisions(&maker)).bytes(.override)
             let changed =
                 maker.chance(20) ? maker.bytes(below: 200) : maker.mutated(whole, pieces: ["\n", "end 1 ", " "])
             guard changed != whole else { return }
-            try #require((try? DecisionText(changed, .override)) == nil)
+            try #require((try? OverrideFileContents(changed, .override)) == nil)
         }
     }
 
     @Test("node names cannot escape the state directory", arguments: ["../x", "a/b", ".", "..", "", "ü", "a b"])
     func fileNames(name: String) {
-        let path = DecisionFile(.override, in: "state", nodeName: name).path
+        let path = OverrideFile(.override, in: "state", nodeName: name).path
         #expect(path.hasPrefix("state/overrides-"))
         #expect(!path.dropFirst("state/".count).contains("/"))
     }

@@ -8,24 +8,24 @@ import Testing
 
 @Suite("Full disk", .timeLimit(.minutes(3)))
 struct FullDiskTests {
-    private let weight = Decision.Subject(pool: "api", backend: "10.0.0.1:80", property: .weight)
+    private let weight = BackendOverride.Subject(pool: "api", backend: "10.0.0.1:80", property: .weight)
 
     @Test("an unsaved override is logged and applies, the old file survives, and the next save works")
     func recover() async throws {
-        let folder = try Folder()
+        let folder = try TestStateDirectory()
         let node = try TestNode("one", stateDirectory: folder.path)
         try await node.start()
         try await withNodes([node]) {
             #expect(await node.service.decide(self.weight, value: 1))
             #expect(await node.service.whenKept(.override) == nil)
             let path = "\(folder.path)/overrides-one.txt"
-            let old = try NamedFile(path: path, sizeMax: 10_000).bytes
+            let old = try FileContents(path: path, sizeMax: 10_000).bytes
             // Make writes to the temporary file fail with ENOSPC.
             try #require(symlink("/dev/full", path + ".new") == 0)
             #expect(await node.service.decide(self.weight, value: 2))
             try await node.log.until("cannot save overrides", "write: No space left on device")
             #expect(await node.service.whenKept(.override) == "\(path): write: No space left on device")
-            #expect(try NamedFile(path: path, sizeMax: 10_000).bytes == old)
+            #expect(try FileContents(path: path, sizeMax: 10_000).bytes == old)
             try await node.untilDecided(self.weight, 2)
             // There is room again.
             #expect(await node.service.decide(self.weight, value: 3))

@@ -5,11 +5,11 @@ import Testing
 @testable import Cluster
 
 @Suite("Deduplicating log")
-struct BoundedLogTests {
+struct DeduplicatingLogTests {
     @Test("an ongoing error is logged at its start, hourly, and at its end with a count")
     func lasts() {
-        let keeper = LogKeeper()
-        var log = BoundedLog(keeper.logger)
+        let keeper = ClusterLogRecorder()
+        var log = DeduplicatingLog(keeper.logger)
         for second in 0..<3_700 {
             log.say(.lookup, .warning, "cannot look up", ["seed": "a"], now: .seconds(second))
             log.flush(now: .seconds(second))
@@ -25,8 +25,8 @@ struct BoundedLogTests {
 
     @Test("a single occurrence logs no resolution")
     func happensOnce() {
-        let keeper = LogKeeper()
-        var log = BoundedLog(keeper.logger)
+        let keeper = ClusterLogRecorder()
+        var log = DeduplicatingLog(keeper.logger)
         log.say(.socket, .error, "broke", [:], now: .zero)
         log.flush(now: .seconds(100))
         #expect(keeper.lines == ["error: broke "])
@@ -34,13 +34,13 @@ struct BoundedLogTests {
 
     @Test("sources are logged separately up to a limit")
     func sources() {
-        let keeper = LogKeeper()
-        var log = BoundedLog(keeper.logger)
+        let keeper = ClusterLogRecorder()
+        var log = DeduplicatingLog(keeper.logger)
         for _ in 0..<3 {
             for source in 0..<UInt8(200) {
                 log.say(.dropped(.foreign, .udp, source: [source]), .warning, "dropped", [:], now: .seconds(1))
             }
         }
-        #expect(keeper.lines.count == BoundedLog.sourcesMax + 1)
+        #expect(keeper.lines.count == DeduplicatingLog.sourcesMax + 1)
     }
 }

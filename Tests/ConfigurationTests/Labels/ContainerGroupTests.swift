@@ -28,7 +28,7 @@ import Testing
 
     @Test func containersOfAServiceAreBackendsOfOnePoolWithTheNewestLabels() throws {
         let new = ["apus.route.match.host": "new.test"]
-        let sample = try LabelledSample(.web(2, new), .web(1, Self.host))
+        let sample = try LabelResult(.web(2, new), .web(1, Self.host))
         let backends = "{name: shop-web-1, address: 172.18.0.1:8000}, {name: shop-web-2, address: 172.18.0.2:8000}"
         #expect(
             sample.parts == [
@@ -68,11 +68,11 @@ import Testing
 
     @Test func aCommandInAServicesContainerServesNobody() throws {
         let command = Self.host.merging(["com.docker.compose.oneoff": "True"]) { first, _ in first }
-        #expect(try LabelledSample(.web(1, command)).parts == [])
+        #expect(try LabelResult(.web(1, command)).parts == [])
     }
 
     @Test func whileNoneIsReadyItsRequestsGoNowhereElse() throws {
-        let sample = try LabelledSample(.web(1, Self.host, isReady: false))
+        let sample = try LabelResult(.web(1, Self.host, isReady: false))
         let route = "{match: {host: shop.test}, respond: {status: 503}}"
         #expect(sample.parts == ["service web of shop: {listeners: {web: {routes: [\(route)]}}}"])
         #expect(sample.faults == [])
@@ -103,7 +103,7 @@ import Testing
     }
 
     @Test func aContainerThatCannotBeReachedIsNamed() throws {
-        let apart = try LabelledSample(.web(1, Self.host, networks: [Self.networks[0]]))
+        let apart = try LabelResult(.web(1, Self.host, networks: [Self.networks[0]]))
         #expect(
             apart.faults == [
                 "container shop-web-1: error: is in networks that this node is not in (shop_back); "
@@ -111,7 +111,7 @@ import Testing
             ]
         )
         let label = Self.host.merging(["apus.network": "front"]) { first, _ in first }
-        let wrong = try LabelledSample(.web(1, label, networks: [Self.networks[0]]))
+        let wrong = try LabelResult(.web(1, label, networks: [Self.networks[0]]))
         #expect(
             wrong.faults == [
                 "container shop-web-1: error: apus.network: "
@@ -123,7 +123,7 @@ import Testing
     // MARK: Ports
 
     @Test func aPortIsListedOnceOrSaidByALabel() throws {
-        let several = try LabelledSample(.web(1, Self.host, ports: [80, 443]))
+        let several = try LabelResult(.web(1, Self.host, ports: [80, 443]))
         #expect(several.part.contains("172.18.0.1:80}"))
         #expect(
             several.faults == [
@@ -131,7 +131,7 @@ import Testing
                     + "is missing: using the first of the ports 80, 443; add this label to choose one"
             ]
         )
-        let none = try LabelledSample(.web(1, Self.host, ports: []))
+        let none = try LabelResult(.web(1, Self.host, ports: []))
         #expect(none.part.contains("respond: {status: 503}"))
         #expect(
             none.faults == [
@@ -139,7 +139,7 @@ import Testing
                     + "is missing: the container exposes no port; add this label with its port"
             ]
         )
-        let said = try LabelledSample(.web(1, Self.host.merging(["apus.pool.port": "443"]) { $1 }, ports: [80, 443]))
+        let said = try LabelResult(.web(1, Self.host.merging(["apus.pool.port": "443"]) { $1 }, ports: [80, 443]))
         #expect(said.part.contains("172.18.0.1:443}") && said.faults == [])
     }
 }

@@ -4,7 +4,7 @@ import Testing
 @testable import ApusConfiguration
 
 /// Any labels produce usable fragments, and no typo removes password protection.
-@Suite struct LabelTrials {
+@Suite struct LabelFuzzTests {
     private static let own = [
         "apus.route.match.host": "a.test", "apus.route.match.path_prefix": "/a", "apus.pool.port": "80",
         "apus.pool.health_check.path": "/up", "apus.route.rewrite.path_prefix": "/", "apus.backend.weight": "2",
@@ -32,9 +32,9 @@ import Testing
     private func routes(_ labels: [String: String]) throws -> [Route] {
         let reader = LabelReader(listeners: ["web"], checkRegex: { $0.contains("(((") ? "bad" : nil })
         let (parts, _) = reader.parts(of: [.web(labels), .web(2, labels)])
-        var merger = PartMerger()
+        var merger = FragmentMerger()
         let file = try load("listeners: {web: {address: '0.0.0.0:80'}}\ndocker: {listener: web}\n")
-        let (whole, faults) = merger.join(PartTable(parts), to: file) { _ in nil }
+        let (whole, faults) = merger.join(FragmentTable(parts), to: file) { _ in nil }
         try #require(faults.filter { !$0.isWarning } == [], "\(labels)")
         return whole.listeners[0].allRoutes
     }

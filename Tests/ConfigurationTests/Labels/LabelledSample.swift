@@ -3,7 +3,7 @@ import Testing
 @testable import ApusConfiguration
 
 /// The result of reading container labels, as strings that are easy to compare.
-struct LabelledSample {
+struct LabelResult {
     /// Each fragment as `ORIGIN: KEYS`, in YAML flow style.
     var parts: [String]
     /// The message for each ignored label.
@@ -24,8 +24,8 @@ struct LabelledSample {
             docker: {listener: [web, inside]}
             """
         )
-        var merger = PartMerger()
-        let (joined, joinFaults) = merger.join(PartTable(parts), to: file, checkRegex: { _ in nil })
+        var merger = FragmentMerger()
+        let (joined, joinFaults) = merger.join(FragmentTable(parts), to: file, checkRegex: { _ in nil })
         self.routes = Array(joined.listeners[0].routeGroups.joined())
         #expect(joinFaults.filter { !$0.isWarning } == [])
     }
@@ -58,7 +58,7 @@ extension Container {
     }
 }
 
-extension Tree {
+extension ConfigurationTree {
     /// YAML flow style, without quotes.
     var short: String {
         switch value {

@@ -3,13 +3,13 @@ import Testing
 @testable import ApusConfiguration
 
 /// Labels with the `apus.` prefix.
-@Suite struct OwnLabelTests {
+@Suite struct ApusLabelTests {
     private static let host = ["apus.route.match.host": "shop.test"]
     private static let backend = "{name: shop-web-1, address: 172.18.0.1:8000}"
 
     /// Labels with the host `shop.test`.
-    private func sample(_ labels: [String: String]) throws -> LabelledSample {
-        try LabelledSample(.web(Self.host.merging(labels) { _, label in label }))
+    private func sample(_ labels: [String: String]) throws -> LabelResult {
+        try LabelResult(.web(Self.host.merging(labels) { _, label in label }))
     }
 
     /// A fragment with a route for `shop.test` and additional pool keys.
@@ -40,7 +40,7 @@ import Testing
     }
 
     @Test func severalRoutesAndPoolsHaveNames() throws {
-        let sample = try LabelledSample(
+        let sample = try LabelResult(
             .web([
                 "apus.routes.site.match.host": "shop.test", "apus.routes.admin.match.host": "admin.test",
                 "apus.routes.admin.pool": "admin", "apus.pools.admin.port": "9000", "apus.listener": "inside",
@@ -86,10 +86,10 @@ import Testing
 
     @Test func aProtectedRouteWithoutAPlaceClosesTheOthers() throws {
         let labels = ["apus.routes.all.match.host": "shop.test", "apus.routes.admin.match.path": "admin"]
-        let open = try LabelledSample(.web(labels))
+        let open = try LabelResult(.web(labels))
         #expect(open.part.hasSuffix("routes: [{match: {host: shop.test}, pool: web}]}}}"))
         let guarded = labels.merging(["apus.routes.admin.basic_auth.users.a": "$2y$05$abc"]) { _, label in label }
-        let closed = try LabelledSample(.web(guarded))
+        let closed = try LabelResult(.web(guarded))
         #expect(closed.part.hasSuffix("routes: [{match: {host: shop.test}, respond: {status: 503}}]}}}"))
     }
 
@@ -118,7 +118,7 @@ import Testing
         #expect(sample.faults == [])
         let other = ["traefik.http.routers.a.rule": "Host(`a.test`)"]
         for name in [label, label == "apus.enable" ? "traefik.enable" : "Traefik.Enable"] {
-            #expect(try LabelledSample(.web(other.merging([name: answer]) { $1 })).parts == [])
+            #expect(try LabelResult(.web(other.merging([name: answer]) { $1 })).parts == [])
         }
     }
 
@@ -145,10 +145,10 @@ import Testing
     }
 
     @Test func withoutARouteNothingIsServed() throws {
-        let sample = try LabelledSample(.web(["apus.pool.port": "80"]))
+        let sample = try LabelResult(.web(["apus.pool.port": "80"]))
         #expect(sample.parts == [])
         #expect(sample.faults.count == 1 && sample.faults[0].contains("apus.route.match.host=shop.example.com"))
-        #expect(try LabelledSample(.web(["maintainer": "a"])).faults == [])
+        #expect(try LabelResult(.web(["maintainer": "a"])).faults == [])
         #expect(try self.sample(["apus.enable": "false"]).parts == [])
     }
 
@@ -156,7 +156,7 @@ import Testing
         let labels = Dictionary(
             uniqueKeysWithValues: (0...1_000).map { ("apus.routes.a\($0).match.host", "a\($0).test") }
         )
-        let sample = try LabelledSample(.web(labels))
+        let sample = try LabelResult(.web(labels))
         #expect(sample.parts == [])
         #expect(sample.faults.count == 1)
     }

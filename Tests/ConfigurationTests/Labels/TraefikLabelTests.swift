@@ -8,7 +8,7 @@ import Testing
     private func routes(_ rule: String, _ labels: [String: String] = [:]) throws -> (routes: String, faults: [String]) {
         var all = ["traefik.enable": "true", "traefik.http.routers.shop.rule": rule]
         for (label, value) in labels { all["traefik.http.\(label)"] = value }
-        let sample = try LabelledSample(.web(all))
+        let sample = try LabelResult(.web(all))
         let routes = sample.part.wholeMatch(of: #/.*?listeners: \{web: \{routes: \[(.*)\]\}\}\}/#).map {
             String($0.output.1)
         }
@@ -79,7 +79,7 @@ import Testing
             "traefik.http.routers.a.rule": "Host(`a.test`)", "traefik.http.routers.b.rule": "Host(`bb.test`)",
             "traefik.http.routers.c.rule": "Host(`c.test`)", "traefik.http.routers.c.priority": "100",
         ]
-        let hosts = try LabelledSample(.web(labels)).part.matches(of: #/host: (\w+)/#).map { String($0.output.1) }
+        let hosts = try LabelResult(.web(labels)).part.matches(of: #/host: (\w+)/#).map { String($0.output.1) }
         #expect(hosts == ["c", "bb", "a"])
     }
 
@@ -149,7 +149,7 @@ import Testing
     }
 
     @Test func aServiceSaysThePortAndHowItIsBalanced() throws {
-        let sample = try LabelledSample(
+        let sample = try LabelResult(
             .web([
                 "traefik.http.routers.shop.rule": "Host(`a.test`)", "traefik.http.routers.shop.tls.certresolver": "le",
                 "traefik.http.routers.shop.entrypoints": "websecure",
@@ -291,12 +291,12 @@ import Testing
         let labels = [
             "traefik.http.routers.shop.rule": "Host(`a.test`)", "traefik.http.routers.shop.middlewares": "auth@docker",
         ]
-        let sample = try LabelledSample(.web(labels), authelia)
+        let sample = try LabelResult(.web(labels), authelia)
         #expect(sample.faults == [])
         #expect(sample.part.contains("web-authelia-9091: {backends: [{name: authelia, address: 172.19.0.5:9091}]}"))
         #expect(sample.part.contains("forward_auth: {pool: web-authelia-9091, path: /api/authz/forward-auth}"))
         // The route is blocked while the auth service is missing.
-        let alone = try LabelledSample(.web(labels))
+        let alone = try LabelResult(.web(labels))
         #expect(alone.part.hasSuffix("routes: [{match: {host: a.test}, respond: {status: 503}}]}}}"))
         #expect(alone.faults.count == 1 && alone.faults[0].contains("error: traefik.http.routers.shop.middlewares: "))
     }
@@ -310,7 +310,7 @@ import Testing
             ]
         }
         let wiki = Container(name: "wiki", labels: labels("wiki"), networks: [], ports: [], isReady: false, created: 0)
-        #expect(try LabelledSample(.web(labels("shop")), wiki).parts.contains { $0.contains("users: {shop: hash}") })
+        #expect(try LabelResult(.web(labels("shop")), wiki).parts.contains { $0.contains("users: {shop: hash}") })
     }
 
     @Test(arguments: [
@@ -344,7 +344,7 @@ import Testing
     }
 
     @Test func apussOwnLabelsCountInPlaceOfTheOthers() throws {
-        let sample = try LabelledSample(
+        let sample = try LabelResult(
             .web(["traefik.http.routers.shop.rule": "Host(`a.test`)", "apus.route.match.host": "b.test"])
         )
         #expect(sample.part.contains("match: {host: b.test}") && !sample.part.contains("a.test"))

@@ -13,11 +13,11 @@ import Testing
         _ rule: String = "Host(`a.test`)",
         traefik: [String: String] = [:],
         apus: [String: String] = [:]
-    ) throws -> LabelledSample {
+    ) throws -> LabelResult {
         var labels = apus
         labels["traefik.http.routers.a.rule"] = rule
         for (name, value) in traefik { labels["traefik.http.\(name)"] = value }
-        return try LabelledSample(.web(labels))
+        return try LabelResult(.web(labels))
     }
 
     @Test(
@@ -53,7 +53,7 @@ import Testing
     }
 
     @Test func aLabelCannotSetTheBackendAddress() throws {
-        let sample = try LabelledSample(
+        let sample = try LabelResult(
             .web(["apus.route.match.host": "a.test", "apus.backend.address": "127.0.0.1:9901"])
         )
         #expect(sample.part.contains("address: 172.18.0.1:8000") && !sample.part.contains("9901"))

@@ -80,17 +80,17 @@ import Testing
     private static let both = [root, clients].map(bytes)
 
     @Test func a_certificate_on_a_list_is_refused_and_so_is_one_without_a_list() throws {
-        let lists = try RevocationLists(Self.file(Self.rootList, Self.clientsList), of: Self.both)
+        let lists = try CRLStore(Self.file(Self.rootList, Self.clientsList), of: Self.both)
         #expect(lists.permit(Self.bytes(Self.good), now: Self.now))
         #expect(!lists.permit(Self.bytes(Self.bad), now: Self.now))
         #expect(!lists.permit([1, 2, 3], now: Self.now))
-        let ofRoot = try RevocationLists(Self.file(Self.rootList), of: Self.both)
+        let ofRoot = try CRLStore(Self.file(Self.rootList), of: Self.both)
         #expect(!ofRoot.permit(Self.bytes(Self.good), now: Self.now))
         #expect(ofRoot.authorities.map { $0.end == nil } == [false, true])
     }
 
     @Test func an_authority_without_any_list_says_nothing_of_those_that_it_has_certified() throws {
-        let lists = try RevocationLists(Self.file(Self.clientsList), of: Self.both)
+        let lists = try CRLStore(Self.file(Self.clientsList), of: Self.both)
         #expect(lists.permit(Self.bytes(Self.good), now: Self.now))
         #expect(!lists.permit(Self.bytes(Self.bad), now: Self.now))
         // Certificates presented directly under the root are still rejected.
@@ -98,32 +98,32 @@ import Testing
         #expect(lists.authorities.map(\.isUnasked) == [true, false])
         #expect(lists.authorities.map { $0.end == nil } == [true, false])
         // A root that is not configured is not checked.
-        let alone = try RevocationLists(Self.bytes(Self.clientsList), of: [Self.bytes(Self.clients)])
+        let alone = try CRLStore(Self.bytes(Self.clientsList), of: [Self.bytes(Self.clients)])
         #expect(alone.permit(Self.bytes(Self.good), now: Self.now))
         #expect(!alone.permit(Self.bytes(Self.bad), now: Self.now))
     }
 
     @Test func a_revoked_authority_takes_its_clients_with_it() throws {
-        let lists = try RevocationLists(Self.file(Self.rootListOfClients, Self.clientsList), of: Self.both)
+        let lists = try CRLStore(Self.file(Self.rootListOfClients, Self.clientsList), of: Self.both)
         #expect(!lists.permit(Self.bytes(Self.good), now: Self.now))
     }
 
     @Test func a_list_is_good_until_the_next_is_due() throws {
-        let lists = try RevocationLists(Self.file(Self.rootList, Self.oldList), of: Self.both)
+        let lists = try CRLStore(Self.file(Self.rootList, Self.oldList), of: Self.both)
         let end = 1_609_459_200
         #expect(lists.authorities.map(\.name) == ["CN=Root", "CN=Clients"] && lists.authorities.last?.end == end)
         #expect(lists.permit(Self.bytes(Self.good), now: end) && !lists.permit(Self.bytes(Self.good), now: end + 1))
         // All of a CA's CRLs apply.
-        let three = try RevocationLists(Self.file(Self.rootList, Self.clientsList, Self.oldList), of: Self.both)
+        let three = try CRLStore(Self.file(Self.rootList, Self.clientsList, Self.oldList), of: Self.both)
         #expect(three.permit(Self.bytes(Self.good), now: Self.now))
         #expect(!three.permit(Self.bytes(Self.bad), now: Self.now))
         #expect(three.digest != lists.digest)
     }
 
     @Test func a_list_that_no_authority_has_signed_is_no_good() {
-        func fault(_ file: [UInt8], of authorities: [[UInt8]] = Self.both) -> RevocationLists.Fault? {
-            do throws(RevocationLists.Fault) {
-                _ = try RevocationLists(file, of: authorities)
+        func fault(_ file: [UInt8], of authorities: [[UInt8]] = Self.both) -> CRLStore.LoadError? {
+            do throws(CRLStore.Fault) {
+                _ = try CRLStore(file, of: authorities)
                 return nil
             } catch { return error }
         }

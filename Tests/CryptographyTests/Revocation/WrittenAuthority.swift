@@ -4,7 +4,7 @@ import Testing
 @testable import Cryptography
 
 /// A CA that encodes arbitrary certificates and CRLs, including forms that current tools do not produce.
-struct WrittenAuthority {
+struct SyntheticCA {
     private static let algorithm = sequence([0x06, 0x08, 0x2A, 0x86, 0x48, 0xCE, 0x3D, 0x04, 0x03, 0x02])
     private static let start = time("20260101")
 
@@ -25,7 +25,7 @@ struct WrittenAuthority {
     }
 
     /// Issues a certificate to another CA.
-    func certify(_ serial: UInt8, _ other: WrittenAuthority) throws -> [UInt8] {
+    func certify(_ serial: UInt8, _ other: SyntheticCA) throws -> [UInt8] {
         try self.issue(serial, to: other.name, other.key, Self.extensions(of: other))
     }
 
@@ -64,7 +64,7 @@ struct WrittenAuthority {
 
     private func signed(_ fields: [UInt8]) throws -> [UInt8] {
         let content = Self.sequence(fields)
-        let signature = try #require(LibraryKey(pem: self.key.pem)?.signature(of: content))
+        let signature = try #require(GnuTLSPrivateKey(pem: self.key.pem)?.signature(of: content))
         return Self.sequence(content + Self.algorithm + DERWriter.value(3, [0] + signature))
     }
 
@@ -79,8 +79,8 @@ struct WrittenAuthority {
 }
 
 /// Building blocks of certificates and CRLs.
-extension WrittenAuthority {
-    private static func extensions(of authority: WrittenAuthority) -> [[UInt8]] {
+extension SyntheticCA {
+    private static func extensions(of authority: SyntheticCA) -> [[UInt8]] {
         let name = named(14, DERWriter.value(4, authority.keyName))
         return [named(19, sequence([1, 1, 0xFF]), isCritical: true)] + (authority.keyName.isEmpty ? [] : [name])
     }

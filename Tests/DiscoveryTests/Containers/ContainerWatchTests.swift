@@ -25,7 +25,7 @@ import Testing
             pause: .milliseconds(1)
         ) {
             // 172.17.0.0/16.
-            OwnNetworks("Iface\neth0 000011AC 00000000 0001 0 0 0 0000FFFF")
+            LocalNetworks("Iface\neth0 000011AC 00000000 0001 0 0 0 0000FFFF")
         }
         return watch.states
     }

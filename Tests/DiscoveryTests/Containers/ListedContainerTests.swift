@@ -94,7 +94,7 @@ import Testing
             eth1\t000200C0\t00000000\t0001\t0\t0\t0\t00FFFFFF\t0\t0\t0
             eth1\t0000000A\t010200C0\t0003\t0\t0\t0\t000000FF\t0\t0\t0
             """
-        let networks = OwnNetworks(table)
+        let networks = LocalNetworks(table)
         let addresses = ["172.18.255.9", "172.19.0.1", "192.0.2.7", "192.0.3.7", "10.0.0.1", "fd00::2", ""]
         #expect(addresses.filter(networks.contains) == ["172.18.255.9", "192.0.2.7"])
     }

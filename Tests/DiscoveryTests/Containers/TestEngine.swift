@@ -54,9 +54,9 @@ final class TestEngine: Sendable {
     /// Handles a request.
     ///
     /// Event streams stay open until ``hangUp()``.
-    func ask(_ path: String, _ piece: (@Sendable ([UInt8]) -> Void)?) async -> ListAnswer {
+    func ask(_ path: String, _ piece: (@Sendable ([UInt8]) -> Void)?) async -> ListFetchResult {
         let (end, ender) = AsyncStream.makeStream(of: Void.self)
-        let answer = state.withLock { state -> ListAnswer? in
+        let answer = state.withLock { state -> ListFetchResult? in
             let name = String(path.prefix { $0 != "?" })
             state.requests.append(name)
             guard let status = state.status else { return .failed(reason: "connection refused") }

@@ -1,5 +1,5 @@
 /// A query that the test DNS server received.
-struct AskedQuestion: Sendable, Hashable {
+struct ReceivedDNSQuery: Sendable, Hashable {
     /// The lowercase name, without a trailing dot.
     var name: String
     /// The record type, such as 1 for A.
@@ -10,7 +10,7 @@ struct AskedQuestion: Sendable, Hashable {
 }
 
 /// A response for the test DNS server to send.
-enum Said: Sendable {
+enum ScriptedDNSResponse: Sendable {
     /// Records for the answer and additional sections.
     case records([TestRecord], added: [TestRecord] = [])
     /// No records; `code` is the response code, such as 3 for a name that does not exist, and `lifetime` how long the zone lets
@@ -54,7 +54,7 @@ enum DNSMessage {
     }
 
     /// The question of a query, and the index of its end; nil for anything else.
-    static func question(of query: [UInt8], isOverTCP: Bool) -> (question: AskedQuestion, end: Int)? {
+    static func question(of query: [UInt8], isOverTCP: Bool) -> (question: ReceivedDNSQuery, end: Int)? {
         var labels: [String] = []
         var index = 12
         while index < query.count, query[index] != 0 {
@@ -70,11 +70,11 @@ enum DNSMessage {
         let rest = query[(index + 5)...]
         let hasLength = rest.count >= 5 && Array(rest.prefix(3)) == [0, 0, 41]
         let lengthMax = hasLength ? Int(rest[index + 8]) << 8 | Int(rest[index + 9]) : 512
-        return (AskedQuestion(name: name, type: type, isOverTCP: isOverTCP, lengthMax: lengthMax), index + 5)
+        return (ReceivedDNSQuery(name: name, type: type, isOverTCP: isOverTCP, lengthMax: lengthMax), index + 5)
     }
 
     /// The answer to a query whose question ends at `end`; nil for no answer.
-    static func answer(_ said: Said, to query: [UInt8], end: Int) -> [UInt8]? {
+    static func answer(_ said: ScriptedDNSResponse, to query: [UInt8], end: Int) -> [UInt8]? {
         var answers: [TestRecord] = []
         var authorities: [TestRecord] = []
         var added: [TestRecord] = []

@@ -6,7 +6,7 @@ import Synchronization
 @testable import Discovery
 
 /// A resolver whose files and system calls a test provides.
-final class Site: Sendable {
+final class ResolverFixture: Sendable {
     let resolver: Resolver
     /// The names passed to the system resolver.
     let askedOfSystem = Log()
@@ -23,7 +23,7 @@ final class Site: Sendable {
     ) throws {
         var template = Array("/tmp/apus-names-XXXXXX".utf8CString)
         guard mkdtemp(&template) != nil else { throw TestFailure("mkdtemp: \(errno)") }
-        folder = CText.string(template)
+        folder = CStringDecoder.string(template)
         self.servers = servers
         var settings = Configuration.ResolverSettings()
         settings.servers = servers.map(\.endpoint)
@@ -48,7 +48,7 @@ final class Site: Sendable {
     }
 
     /// Asks the resolver for a host's addresses, and keeps servers and files alive until it has answered.
-    func addresses(of name: String) async -> NameAnswer<ScopedAddress> {
+    func addresses(of name: String) async -> DiscoveryResult<ScopedAddress> {
         defer { withExtendedLifetime(self) {} }
         return await resolver.addresses(of: name)
     }
@@ -60,7 +60,7 @@ final class Site: Sendable {
     }
 
     /// Resolves SRV records, keeping the fixture alive.
-    func services(of name: String) async -> NameAnswer<ServiceRecord> {
+    func services(of name: String) async -> DiscoveryResult<ServiceRecord> {
         defer { withExtendedLifetime(self) {} }
         return await resolver.services(of: name)
     }

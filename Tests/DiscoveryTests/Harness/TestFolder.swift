@@ -1,7 +1,7 @@
 import Glibc
 
 /// A temporary directory for a test's files.
-struct TestFolder {
+struct DiscoveryTestDirectory {
     let path: String
 
     struct Failure: Error {

@@ -8,16 +8,16 @@ import Synchronization
 final class TestNameServer: Sendable {
     var endpoint: Endpoint { .ip("127.0.0.1", port: work.port) }
     /// The queries received so far, in order.
-    var asked: [AskedQuestion] { work.asked.withLock { $0 } }
+    var asked: [ReceivedDNSQuery] { work.asked.withLock { $0 } }
 
     private let work: Work
 
     /// Creates a server.
     ///
     /// The script also receives the number of earlier identical queries.
-    init(_ script: @escaping @Sendable (_ question: AskedQuestion, _ before: Int) -> Said) throws {
+    init(_ script: @escaping @Sendable (_ question: ReceivedDNSQuery, _ before: Int) -> ScriptedDNSResponse) throws {
         work = try Work(script)
-        guard OwnThread.start({ [work] in work.run() }) else { throw TestFailure("no thread") }
+        guard BlockingWorkThread.start({ [work] in work.run() }) else { throw TestFailure("no thread") }
     }
 
     deinit {
@@ -28,13 +28,13 @@ final class TestNameServer: Sendable {
     private final class Work: Sendable {
         let port: Int
         let stop: (watched: CInt, held: CInt)
-        let asked = Mutex<[AskedQuestion]>([])
-        private let counts = Mutex<[AskedQuestion: Int]>([:])
+        let asked = Mutex<[ReceivedDNSQuery]>([])
+        private let counts = Mutex<[ReceivedDNSQuery: Int]>([:])
         private let datagrams: CInt
         private let listener: CInt
-        private let script: @Sendable (AskedQuestion, Int) -> Said
+        private let script: @Sendable (ReceivedDNSQuery, Int) -> ScriptedDNSResponse
 
-        init(_ script: @escaping @Sendable (AskedQuestion, Int) -> Said) throws {
+        init(_ script: @escaping @Sendable (ReceivedDNSQuery, Int) -> ScriptedDNSResponse) throws {
             self.script = script
             (datagrams, listener, port) = try TestSockets.pair()
             var ends: [CInt] = [-1, -1]

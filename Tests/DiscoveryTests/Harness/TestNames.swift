@@ -4,7 +4,7 @@ import Synchronization
 @testable import Discovery
 
 /// A mock resolver whose records a test can change.
-final class TestNames: NameLookup {
+final class MockNameLookup: NameLookup {
     private struct State {
         var hosts: [String: [String]]
         var services: [String: [ServiceRecord]] = [:]
@@ -35,15 +35,15 @@ final class TestNames: NameLookup {
     /// Gives a name SRV records.
     func serve(_ name: String, _ records: [ServiceRecord]) { state.withLock { $0.services[name] = records } }
 
-    func addresses(of name: String) async -> NameAnswer<ScopedAddress> {
+    func addresses(of name: String) async -> DiscoveryResult<ScopedAddress> {
         await answer { $0.hosts[name, default: []].compactMap { ScopedAddress($0) } }
     }
 
-    func services(of name: String) async -> NameAnswer<ServiceRecord> {
+    func services(of name: String) async -> DiscoveryResult<ServiceRecord> {
         await answer { $0.services[name, default: []] }
     }
 
-    private func answer<Value>(_ find: (State) -> [Value]) async -> NameAnswer<Value> {
+    private func answer<Value>(_ find: (State) -> [Value]) async -> DiscoveryResult<Value> {
         while isSilent { guard (try? await Task.sleep(for: .milliseconds(10))) != nil else { break } }
         let (found, lifetime) = state.withLock { (find($0), $0.lifetime) }
         return found.isEmpty ? .none(reason: "no such name", lifetime: lifetime) : .found(found, lifetime: lifetime)

@@ -4,29 +4,29 @@ import Testing
 
 /// Tests keeping a stale list after empty or failed lookups.
 @Suite("Cached lists")
-struct HeldListTests {
+struct CachedListTests {
     private static let start = ContinuousClock.now
-    private static let hold = ListHold(empty: .seconds(60), failed: .seconds(600))
+    private static let hold = StaleListPolicy(empty: .seconds(60), failed: .seconds(600))
 
     /// Records results at the given seconds and returns the list in use after each.
-    private func values(_ answers: [(Int, NameAnswer<Int>)], hold: ListHold = hold) -> [[Int]] {
-        var list = HeldList<Int>()
+    private func values(_ answers: [(Int, DiscoveryResult<Int>)], hold: StaleListPolicy = hold) -> [[Int]] {
+        var list = CachedList<Int>()
         return answers.map { second, answer in
             _ = list.receive(answer, at: Self.start + .seconds(second), hold: hold)
             return list.values
         }
     }
 
-    private static let some = NameAnswer.found([1, 2], lifetime: .zero)
-    private static let none = NameAnswer<Int>.none(reason: "no such name", lifetime: .zero)
-    private static let failed = NameAnswer<Int>.failed(reason: "silence")
+    private static let some = DiscoveryResult.found([1, 2], lifetime: .zero)
+    private static let none = DiscoveryResult<Int>.none(reason: "no such name", lifetime: .zero)
+    private static let failed = DiscoveryResult<Int>.failed(reason: "silence")
 
     @Test("empty results clear the list after the hold time")
     func empty() {
         let answers = [(0, Self.some), (10, Self.none), (69, Self.none), (70, Self.none)]
         #expect(values(answers) == [[1, 2], [1, 2], [1, 2], []])
         #expect(values([(0, Self.some), (1, .found([], lifetime: .zero)), (61, Self.none)]) == [[1, 2], [1, 2], []])
-        #expect(values([(0, Self.some), (1, Self.none)], hold: ListHold(empty: .zero)) == [[1, 2], []])
+        #expect(values([(0, Self.some), (1, Self.none)], hold: StaleListPolicy(empty: .zero)) == [[1, 2], []])
     }
 
     @Test("a failure does not count as an empty result")
@@ -40,7 +40,7 @@ struct HeldListTests {
                 2, 2, 2, 0,
             ]
         )
-        let forEver = ListHold(empty: .zero, failed: nil)
+        let forEver = StaleListPolicy(empty: .zero, failed: nil)
         #expect(values([(0, Self.some), (1, Self.failed), (1 << 30, Self.failed)], hold: forEver).last == [1, 2])
     }
 
@@ -48,13 +48,13 @@ struct HeldListTests {
     func recovery() {
         let answers = [(0, Self.some), (10, Self.none), (60, Self.some), (80, Self.none), (139, Self.none)]
         #expect(values(answers).last == [1, 2])
-        var list = HeldList<Int>()
+        var list = CachedList<Int>()
         #expect(!list.isKnown)
-        func changes(with answer: NameAnswer<Int>) -> Bool {
+        func changes(with answer: DiscoveryResult<Int>) -> Bool {
             list.receive(answer, at: Self.start, hold: Self.hold)
         }
         #expect(changes(with: Self.failed), "that something is known is a change")
-        #expect(list.trouble == ListTrouble(reason: "silence", isAnswer: false))
+        #expect(list.trouble == LookupProblem(reason: "silence", isAnswer: false))
         #expect(!changes(with: Self.failed))
         #expect(changes(with: Self.some))
         #expect(list.trouble == nil)

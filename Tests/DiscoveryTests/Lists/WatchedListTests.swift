@@ -6,7 +6,7 @@ import Testing
 @Suite("Lookup scheduling")
 struct WatchedListTests {
     private let start = ContinuousClock.now
-    private let hold = ListHold(empty: .seconds(60), failed: nil)
+    private let hold = StaleListPolicy(empty: .seconds(60), failed: nil)
 
     private func watched(_ keys: Set<String> = ["a"]) -> WatchedLists<String, Int> {
         var lists = WatchedLists<String, Int>(interval: .seconds(1)...(.seconds(10)), hold: hold)
@@ -15,7 +15,7 @@ struct WatchedListTests {
     }
 
     /// Seconds until a list is due after an answer.
-    private func wait(after answers: NameAnswer<Int>..., chance: Double = 0) -> Double {
+    private func wait(after answers: DiscoveryResult<Int>..., chance: Double = 0) -> Double {
         var lists = watched()
         for answer in answers {
             _ = lists.begin(at: start + .seconds(100), limit: 1)
@@ -39,7 +39,7 @@ struct WatchedListTests {
 
     @Test("backs off after failures, up to the maximum")
     func failures() {
-        let failed = NameAnswer<Int>.failed(reason: "")
+        let failed = DiscoveryResult<Int>.failed(reason: "")
         #expect(wait(after: failed) == 1)
         #expect(wait(after: failed, failed) == 2)
         #expect(wait(after: failed, failed, failed) == 4)
@@ -77,7 +77,7 @@ struct WatchedListTests {
         lists.need(["c"], for: "other", at: start)
         _ = lists.begin(at: start, limit: 3)
         _ = lists.receive(.found([1], lifetime: .seconds(60)), for: "a", at: start, chance: 0)
-        let nothing = NameAnswer<Int>.none(reason: "", lifetime: .seconds(60))
+        let nothing = DiscoveryResult<Int>.none(reason: "", lifetime: .seconds(60))
         for key in ["b", "c"] { _ = lists.receive(nothing, for: key, at: start, chance: 0) }
         lists.hurryEmpty(of: "pool", at: start)
         #expect(lists.begin(at: start + .seconds(1), limit: 3) == ["b"])
@@ -96,7 +96,7 @@ struct WatchedListTests {
     @Test("reports each problem once")
     func news() {
         var lists = watched()
-        func receive(_ answer: NameAnswer<Int>, at second: Int) -> ListNews? {
+        func receive(_ answer: DiscoveryResult<Int>, at second: Int) -> DiscoveryEvent? {
             lists.receive(answer, for: "a", at: start + .seconds(second), chance: 0).news
         }
         #expect(receive(.failed(reason: "x"), at: 0) == .trouble("x", kept: 0))

@@ -13,7 +13,7 @@ import Testing
             default: .records([.a("app", [UInt8](repeating: 0, count: 15) + [9], 20)])
             }
         }
-        let answer = try await Site([server]).addresses(of: "app")
+        let answer = try await ResolverFixture([server]).addresses(of: "app")
         #expect(answer == .found(addresses("::9", "10.0.0.6", "10.0.0.7"), lifetime: .seconds(20)))
     }
 
@@ -22,7 +22,7 @@ import Testing
             guard question.type == 1 else { return .records([.alias("app", "web.test", 5)]) }
             return .records([.alias("app", "web.test", 5), .a("web.test", [10, 0, 0, 7], 300)])
         }
-        let answer = try await Site([server]).addresses(of: "app")
+        let answer = try await ResolverFixture([server]).addresses(of: "app")
         #expect(answer == .found(addresses("10.0.0.7"), lifetime: .seconds(5)))
     }
 
@@ -33,7 +33,7 @@ import Testing
         let server = try TestNameServer { question, _ in
             question.type == 1 ? .records([.a("app", [10, 0, 0, 7], lifetime)]) : .nothing()
         }
-        let answer = try await Site([server]).addresses(of: "app")
+        let answer = try await ResolverFixture([server]).addresses(of: "app")
         #expect(answer == .found(addresses("10.0.0.7"), lifetime: .seconds(seconds)))
     }
 
@@ -43,7 +43,7 @@ import Testing
             guard question.type == 1 else { return .nothing() }
             return question.isOverTCP ? .records(records) : .truncated()
         }
-        let answer = try await Site([server]).addresses(of: "app")
+        let answer = try await ResolverFixture([server]).addresses(of: "app")
         let expected = records.compactMap { ScopedAddress(bytes: $0.data) }
         #expect(answer == .found(expected, lifetime: .seconds(60)))
     }
@@ -55,7 +55,7 @@ import Testing
             guard question.type == 1 else { return .nothing() }
             return .records(question.isOverTCP ? records : Array(records.prefix(3)))
         }
-        let answer = try await Site([server]).addresses(of: "app")
+        let answer = try await ResolverFixture([server]).addresses(of: "app")
         let all = addresses("10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.4", "10.0.0.5")
         #expect(answer == .found(all, lifetime: .seconds(60)))
     }
@@ -68,7 +68,7 @@ import Testing
             guard question.type == 1 else { return .nothing() }
             return .records(isLong.withLock { $0 } ? records : [records[0]])
         }
-        let site = try Site([server])
+        let site = try ResolverFixture([server])
         func ways() async -> [Bool] {
             let before = server.asked.count
             _ = await site.addresses(of: "app")
@@ -87,7 +87,7 @@ import Testing
             guard question.type == 1 else { return .nothing() }
             return question.isOverTCP ? .silence : .records(records)
         }
-        let answer = try await Site([server], timeout: .milliseconds(200)).addresses(of: "app")
+        let answer = try await ResolverFixture([server], timeout: .milliseconds(200)).addresses(of: "app")
         #expect(answer == .found(addresses("10.0.0.1", "10.0.0.2", "10.0.0.3"), lifetime: .seconds(60)))
     }
 
@@ -100,7 +100,7 @@ import Testing
             if question.isOverTCP { return isTCPOpen.withLock { $0 } ? .records([records[39]]) : .silence }
             return .truncated(Array(records[(before * 10)..<(before * 10 + 10)]))
         }
-        let site = try Site([server], timeout: .milliseconds(200))
+        let site = try ResolverFixture([server], timeout: .milliseconds(200))
         func count() async -> Int {
             if case .found(let found, _) = await site.addresses(of: "app") { found.count } else { 0 }
         }
@@ -115,7 +115,7 @@ import Testing
         let server = try TestNameServer { question, _ in
             question.isOverTCP ? .silence : question.type == 1 ? .truncated() : .nothing()
         }
-        let answer = try await Site([server], timeout: .milliseconds(200)).addresses(of: "app")
+        let answer = try await ResolverFixture([server], timeout: .milliseconds(200)).addresses(of: "app")
         guard case .failed = answer else {
             Issue.record("it is \(answer)")
             return
@@ -125,7 +125,7 @@ import Testing
     @Test("answers over UDP may be longer than 512 bytes")
     func longDatagramsAreAskedFor() async throws {
         let server = try TestNameServer { _, _ in .nothing(code: 3) }
-        _ = try await Site([server]).addresses(of: "app")
+        _ = try await ResolverFixture([server]).addresses(of: "app")
         #expect(server.asked.allSatisfy { $0.lengthMax == 1_232 })
     }
 
@@ -134,7 +134,7 @@ import Testing
             let number = UInt16(question.name.dropFirst(3)) ?? 0
             return question.type == 1 ? .records([.a(question.name, [10, 0] + DNSMessage.bytes(number))]) : .nothing()
         }
-        let site = try Site([server])
+        let site = try ResolverFixture([server])
         let wrong = await withTaskGroup(of: Int?.self) { group in
             for number in 0..<1_000 {
                 group.addTask {
@@ -150,7 +150,7 @@ import Testing
 
     @Test func anAddressIsItsOwnAnswer() async throws {
         let server = try TestNameServer { _, _ in .silence }
-        let answer = try await Site([server]).addresses(of: "10.0.0.7")
+        let answer = try await ResolverFixture([server]).addresses(of: "10.0.0.7")
         #expect(answer == .found(addresses("10.0.0.7"), lifetime: .seconds(5)))
         #expect(server.asked == [])
     }

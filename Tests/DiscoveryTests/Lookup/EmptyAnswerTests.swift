@@ -4,25 +4,25 @@ import Testing
 @testable import Discovery
 
 /// Tests negative responses and failing servers.
-@Suite struct EmptyAnswerTests {
+@Suite struct NegativeDNSResponseTests {
     private let empty = "DNS has no address for it"
 
     @Test(arguments: [0, 3])
     func thatThereIsNothingHoldsAsLongAsTheZoneSays(code: Int) async throws {
         let server = try TestNameServer { _, _ in .nothing(code: code, lifetime: 30) }
-        let answer = try await Site([server]).addresses(of: "app")
+        let answer = try await ResolverFixture([server]).addresses(of: "app")
         #expect(answer == .none(reason: empty, lifetime: .seconds(30)))
     }
 
     @Test func withoutAWordOfTheZoneItHoldsForFiveSeconds() async throws {
         let server = try TestNameServer { _, _ in .nothing(code: 3) }
-        let answer = try await Site([server]).addresses(of: "app")
+        let answer = try await ResolverFixture([server]).addresses(of: "app")
         #expect(answer == .none(reason: empty, lifetime: .seconds(5)))
     }
 
     @Test func anAliasThatLeadsNowhereIsNothing() async throws {
         let server = try TestNameServer { _, _ in .records([.alias("app", "gone.test", 7)]) }
-        let answer = try await Site([server]).addresses(of: "app")
+        let answer = try await ResolverFixture([server]).addresses(of: "app")
         #expect(answer == .none(reason: empty, lifetime: .seconds(7)))
     }
 
@@ -31,7 +31,7 @@ import Testing
         let good = try TestNameServer { question, _ in
             question.type == 1 ? .records([.a("app", [10, 0, 0, 7])]) : .nothing()
         }
-        let answer = try await Site([failing, good]).addresses(of: "app")
+        let answer = try await ResolverFixture([failing, good]).addresses(of: "app")
         #expect(answer == .found(addresses("10.0.0.7"), lifetime: .seconds(60)))
         #expect(!failing.asked.isEmpty)
     }
@@ -41,7 +41,7 @@ import Testing
         let good = try TestNameServer { question, _ in
             question.type == 1 ? .records([.a("app", [10, 0, 0, 7])]) : .nothing()
         }
-        let site = try Site([silent, good], file: "search .\noptions attempts:5\n", timeout: .milliseconds(200))
+        let site = try ResolverFixture([silent, good], file: "search .\noptions attempts:5\n", timeout: .milliseconds(200))
         let answer = await site.addresses(of: "app")
         #expect(answer == .found(addresses("10.0.0.7"), lifetime: .seconds(60)))
         #expect(!silent.asked.isEmpty)
@@ -49,10 +49,10 @@ import Testing
 
     @Test func aFailureNamesTheServers() async throws {
         let failing = try TestNameServer { _, _ in .nothing(code: 2) }
-        let answer = try await Site([failing]).addresses(of: "app")
+        let answer = try await ResolverFixture([failing]).addresses(of: "app")
         #expect(answer == .failed(reason: "\(failing.endpoint.text) cannot be reached, or failed"))
         let silent = try TestNameServer { _, _ in .silence }
-        let nothing = try await Site([silent], timeout: .milliseconds(100)).addresses(of: "app")
+        let nothing = try await ResolverFixture([silent], timeout: .milliseconds(100)).addresses(of: "app")
         #expect(nothing == .failed(reason: "no answer from \(silent.endpoint.text)"))
     }
 
@@ -61,8 +61,8 @@ import Testing
             guard question.type == 1 else { return .records([.a("app", [UInt8](repeating: 0, count: 15) + [9])]) }
             return before == 0 ? .records([.a("app", [10, 0, 0, 7])]) : .nothing(code: 2)
         }
-        let site = try Site([server])
-        let both = NameAnswer.found(addresses("::9", "10.0.0.7"), lifetime: .seconds(60))
+        let site = try ResolverFixture([server])
+        let both = DiscoveryResult.found(addresses("::9", "10.0.0.7"), lifetime: .seconds(60))
         #expect(await site.addresses(of: "app") == both)
         #expect(await site.addresses(of: "app") == both)
         #expect(server.asked.count { $0.type == 1 } > 1)
@@ -72,13 +72,13 @@ import Testing
         let server = try TestNameServer { question, _ in
             question.type == 1 ? .records([.a("app", [10, 0, 0, 7])]) : .nothing(code: 2)
         }
-        let answer = try await Site([server]).addresses(of: "app")
+        let answer = try await ResolverFixture([server]).addresses(of: "app")
         #expect(answer == .found(addresses("10.0.0.7"), lifetime: .seconds(60)))
     }
 
     @Test func whereOneFamilyIsEmptyAndTheOtherFailsNothingIsKnown() async throws {
         let server = try TestNameServer { question, _ in .nothing(code: question.type == 1 ? 2 : 0) }
-        let answer = try await Site([server]).addresses(of: "app")
+        let answer = try await ResolverFixture([server]).addresses(of: "app")
         #expect(answer == .failed(reason: "\(server.endpoint.text) cannot be reached, or failed"))
     }
 }

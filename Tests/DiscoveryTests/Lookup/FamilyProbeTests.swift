@@ -6,9 +6,9 @@ import Testing
 @testable import Discovery
 
 @Suite("Address family probe")
-struct FamilyProbeTests {
+struct AddressFamilyProbeTests {
     /// A socket of this host that refuses connections until it listens.
-    private final class Place {
+    private final class LocalSocket {
         let descriptor: CInt
         let port: Int
 
@@ -43,12 +43,12 @@ struct FamilyProbeTests {
         ] as [(Bool, Bool, AddressFamily?)]
     )
     func answer(old: Bool, new: Bool, family: AddressFamily?) async throws {
-        let one = try Place("127.0.0.1", port: 0)
-        let two = try Place("::1", port: one.port)
+        let one = try LocalSocket("127.0.0.1", port: 0)
+        let two = try LocalSocket("::1", port: one.port)
         if old { listen(one.descriptor, 8) }
         if new { listen(two.descriptor, 8) }
         let addresses = ["::1", "127.0.0.1"].compactMap { ScopedAddress($0) }
-        let answer = await FamilyProbe.answer(.host("app", port: one.port), addresses)
+        let answer = await AddressFamilyProbe.answer(.host("app", port: one.port), addresses)
         withExtendedLifetime((one, two)) {}
         if case .found(let found, _) = answer { #expect(found == [family]) } else { #expect(family == nil) }
     }

@@ -5,11 +5,11 @@ import Testing
 @testable import Discovery
 
 @Suite("Threads for blocking work")
-struct OwnThreadTests {
+struct BlockingWorkThreadTests {
     @Test("reuses idle threads")
     func reuse() async {
         var threads: Set<String> = []
-        for _ in 0..<200 { threads.insert(await OwnThread.value(of: Self.thread) ?? "") }
+        for _ in 0..<200 { threads.insert(await BlockingWorkThread.value(of: Self.thread) ?? "") }
         #expect(threads.count < 100 && !threads.contains(""))
     }
 
@@ -17,14 +17,14 @@ struct OwnThreadTests {
     @Sendable private static func thread() -> String {
         var text = [CChar](repeating: 0, count: 64)
         _ = readlink("/proc/thread-self", &text, text.count - 1)
-        return CText.string(text)
+        return CStringDecoder.string(text)
     }
 
     @Test("hung work does not block other work")
     func hanging() async {
         let gate = DispatchSemaphore(value: 0)
         defer { for _ in 0..<20 { gate.signal() } }
-        for _ in 0..<20 { #expect(OwnThread.start { gate.wait() }) }
-        for number in 0..<20 { #expect(await OwnThread.value { number } == number) }
+        for _ in 0..<20 { #expect(BlockingWorkThread.start { gate.wait() }) }
+        for number in 0..<20 { #expect(await BlockingWorkThread.value { number } == number) }
     }
 }

@@ -22,7 +22,7 @@ import Testing
         }
         let one = ServiceRecord(target: "one.test", port: 8_000, weight: 5, addresses: addresses("10.0.0.1", "::1"))
         let two = ServiceRecord(target: "two.test", port: 8_001, priority: 1)
-        let answer = try await Site([server]).services(of: name)
+        let answer = try await ResolverFixture([server]).services(of: name)
         #expect(answer == .found([one, two], lifetime: .seconds(10)))
         #expect(server.asked.map(\.type) == [33])
     }
@@ -36,7 +36,7 @@ import Testing
             default: .nothing()
             }
         }
-        let site = try Site([server], file: "search other.test\n")
+        let site = try ResolverFixture([server], file: "search other.test\n")
         #expect(await site.alias(of: "_acme-challenge.a.test") == "a._acme.test")
         #expect(await site.alias(of: "_acme-challenge.odd.test") == nil)
         #expect(await site.alias(of: "a.test") == nil)
@@ -51,7 +51,7 @@ import Testing
         let server = try TestNameServer { [name] _, _ in
             .records((bad + [DNSMessage.name("good.test")]).map { .service(name, [0, 0, 80], $0) })
         }
-        let answer = try await Site([server]).services(of: name)
+        let answer = try await ResolverFixture([server]).services(of: name)
         #expect(answer == .found([ServiceRecord(target: "good.test", port: 80)], lifetime: .seconds(60)))
     }
 
@@ -61,7 +61,7 @@ import Testing
             let good = TestRecord.service(name, [0, 0, 80], DNSMessage.name("good.test"))
             return .records([good, .service(name, [0, 0, 80], target)])
         }
-        let answer = try await Site([server], timeout: .milliseconds(200)).services(of: name)
+        let answer = try await ResolverFixture([server], timeout: .milliseconds(200)).services(of: name)
         guard case .failed = answer else {
             Issue.record("it is \(answer)")
             return
@@ -71,14 +71,14 @@ import Testing
     @Test("a root target means that the service does not exist")
     func aDotIsNoTarget() async throws {
         let server = try TestNameServer { [name] _, _ in .records([.service(name, [0, 0, 0], [0])]) }
-        let answer = try await Site([server]).services(of: name)
+        let answer = try await ResolverFixture([server]).services(of: name)
         let reason = "DNS has no SRV record with a host and a port for it"
         #expect(answer == .none(reason: reason, lifetime: .seconds(60)))
     }
 
     @Test func theSystemIsNotAskedForServices() async throws {
         let server = try TestNameServer { _, _ in .nothing(code: 3) }
-        let site = try Site([server]) { _ in addresses("10.0.0.1") }
+        let site = try ResolverFixture([server]) { _ in addresses("10.0.0.1") }
         _ = await site.services(of: name)
         #expect(site.askedOfSystem.all == [])
     }

@@ -14,7 +14,7 @@ import Testing
 
     @Test func theFileOfHostsComesFirstAndItsChangesAreSeen() async throws {
         let server = try Self.server()
-        let site = try Site([server], hosts: "# none\n10.0.0.1 one App # two\n::5\tapp\nx app\n")
+        let site = try ResolverFixture([server], hosts: "# none\n10.0.0.1 one App # two\n::5\tapp\nx app\n")
         #expect(await site.addresses(of: "app") == .found(addresses("::5", "10.0.0.1"), lifetime: .zero))
         #expect(server.asked == [])
         try site.write("hosts", "10.0.0.2 app\n")
@@ -26,14 +26,14 @@ import Testing
         ("127.0.0.3 localhost\n::1 localhost", "::1", "127.0.0.3"),
     ])
     func localhostHasBothFamilies(hosts: String, ipv6: String, ipv4: String) async throws {
-        let site = try Site([Self.server()], hosts: hosts)
+        let site = try ResolverFixture([Self.server()], hosts: hosts)
         #expect(await site.addresses(of: "localhost") == .found(addresses(ipv6, ipv4), lifetime: .zero))
     }
 
     @Test func shortNamesAreLookedForInTheDomainsOfTheFile() async throws {
         let server = try Self.server()
-        let site = try Site([server], file: "search other.test known.test\n")
-        let found = NameAnswer.found(addresses("10.0.0.7"), lifetime: .seconds(60))
+        let site = try ResolverFixture([server], file: "search other.test known.test\n")
+        let found = DiscoveryResult.found(addresses("10.0.0.7"), lifetime: .seconds(60))
         #expect(await site.addresses(of: "app") == found)
         #expect(server.asked.filter { $0.type == 1 }.map(\.name) == ["app.other.test", "app.known.test"])
         try site.write("resolv.conf", "search known.test\n")
@@ -42,7 +42,7 @@ import Testing
     }
 
     @Test func otherServersAreAskedAfterAReload() async throws {
-        let site = try Site([Self.server()])
+        let site = try ResolverFixture([Self.server()])
         let other = try TestNameServer { question, _ in
             question.type == 1 ? .records([.a("known.test", [10, 0, 0, 8])]) : .nothing()
         }
@@ -58,7 +58,7 @@ import Testing
     }
 
     @Test func theSystemIsAskedWhereDNSHasNothing() async throws {
-        let site = try Site([Self.server()]) { $0 == "printer.local" ? addresses("10.0.0.3", "fe80::3%eth0") : [] }
+        let site = try ResolverFixture([Self.server()]) { $0 == "printer.local" ? addresses("10.0.0.3", "fe80::3%eth0") : [] }
         let found = await site.addresses(of: "printer.local")
         #expect(found == .found(addresses("fe80::3%eth0", "10.0.0.3"), lifetime: .seconds(5)))
         _ = await site.addresses(of: "known.test")

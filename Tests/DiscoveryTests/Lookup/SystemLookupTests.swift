@@ -26,7 +26,7 @@ import Testing
 
     @Test func aNameThatHangsHoldsUpNoOther() async throws {
         let gate = try Gate()
-        let calls = Site.Log()
+        let calls = ResolverFixture.Log()
         let lookup = SystemLookup { name in
             calls.add(name)
             if name == "slow" { gate.pass() }
@@ -53,7 +53,7 @@ import Testing
     @Test func aNameThatIsAlwaysSlowKeepsWhatWasFoundLast() async throws {
         let (first, second) = (try Gate(), try Gate())
         defer { second.open() }
-        let calls = Site.Log()
+        let calls = ResolverFixture.Log()
         let lookup = SystemLookup { name in
             calls.add(name)
             (calls.all.count == 1 ? first : second).pass()

@@ -6,18 +6,18 @@ import Testing
 @Suite("Lists from peers")
 struct MemberListTests {
     private static let start = ContinuousClock.now
-    private static let hold = ListHold(empty: .seconds(60), failed: .seconds(600))
-    private static let failed = NameAnswer<Int>.failed(reason: "silence")
+    private static let hold = StaleListPolicy(empty: .seconds(60), failed: .seconds(600))
+    private static let failed = DiscoveryResult<Int>.failed(reason: "silence")
 
     /// Records a failure at the given second, together with a peer's list of the given age.
-    private func fail(_ list: inout HeldList<Int>, at second: Int, _ values: [Int], age: Int) {
+    private func fail(_ list: inout CachedList<Int>, at second: Int, _ values: [Int], age: Int) {
         let told = values.isEmpty ? nil : AgedList(values: values, age: .seconds(age))
         _ = list.receive(Self.failed, or: told, at: Self.start + .seconds(second), hold: Self.hold)
     }
 
     @Test("only a newer list replaces the current one")
     func younger() {
-        var list = HeldList<Int>()
+        var list = CachedList<Int>()
         fail(&list, at: 0, [1], age: 30)
         #expect(list.values == [1] && list.confirmed == Self.start - .seconds(30))
         #expect(list.trouble?.reason == "silence")
@@ -32,7 +32,7 @@ struct MemberListTests {
 
     @Test("a list expires by its cluster-wide age")
     func hold() {
-        var list = HeldList<Int>()
+        var list = CachedList<Int>()
         fail(&list, at: 0, [1], age: 0)
         fail(&list, at: 599, [2], age: 5)
         fail(&list, at: 1_193, [], age: 0)

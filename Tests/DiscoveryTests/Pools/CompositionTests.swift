@@ -5,22 +5,22 @@ import Testing
 @testable import Discovery
 
 @Suite("Pool composition")
-struct CompositionTests {
+struct PoolCompositionTests {
     /// The lookup results for a test.
     private struct Known {
         var hosts: [String: [String]] = [:]
         var services: [String: [ServiceRecord]] = [:]
-        var files: [String: [ListedBackend]] = [:]
+        var files: [String: [BackendListEntry]] = [:]
         var families: [String: AddressFamily] = [:]
 
-        var lists: KnownLists {
-            var lists = KnownLists(Configuration.ResolverSettings())
+        var lists: DiscoveredLists {
+            var lists = DiscoveredLists(Configuration.ResolverSettings())
             let now = ContinuousClock.now
             lists.hosts.need(Set(hosts.keys), for: "", at: now)
             lists.services.need(Set(services.keys), for: "", at: now)
             lists.files.need(Set(files.keys), for: "", at: now)
             for (name, texts) in hosts {
-                let found = NameAnswer.found(texts.compactMap { ScopedAddress($0) }, lifetime: .zero)
+                let found = DiscoveryResult.found(texts.compactMap { ScopedAddress($0) }, lifetime: .zero)
                 _ = lists.hosts.receive(found, for: name, at: now, chance: 0)
             }
             for (name, records) in services {
@@ -56,13 +56,13 @@ struct CompositionTests {
         _ known: Known = Known(),
         additions: [BackendAddition] = [],
         keys: String = ""
-    ) throws -> Composition {
+    ) throws -> PoolComposition {
         let yaml = """
             listeners: {web: {address: "127.0.0.1:1", pool: main}}
             pools: {main: {backends: \(backends)\(keys)}}
             """
         let configuration = try Configuration.load(yaml: yaml, file: "") { _ in nil }
-        return Composition(
+        return PoolComposition(
             try #require(configuration.pools.first),
             additions: additions,
             lists: known.lists,
@@ -129,7 +129,7 @@ struct CompositionTests {
 
     @Test("an unresolved name is kept, unless it is from a list and not yet looked up")
     func unknown() throws {
-        let known = Known(files: ["/x": [ListedBackend(name: "new:80", address: .host("new", port: 80))]])
+        let known = Known(files: ["/x": [BackendListEntry(name: "new:80", address: .host("new", port: 80))]])
         let composed = try composed(#"["app:80", {file: /x}]"#, known)
         #expect(composed.backends.map(\.name) == ["app:80"])
         #expect(composed.hosts == ["app", "new"])
@@ -199,9 +199,9 @@ struct CompositionTests {
         let known = Known(
             files: [
                 "/x": [
-                    ListedBackend(name: "unix:/x", address: .unix("/x")),
-                    ListedBackend(name: "a", address: .ip("10.0.0.1", port: 1)),
-                    ListedBackend(name: "a", address: .ip("10.0.0.2", port: 1)),
+                    BackendListEntry(name: "unix:/x", address: .unix("/x")),
+                    BackendListEntry(name: "a", address: .ip("10.0.0.1", port: 1)),
+                    BackendListEntry(name: "a", address: .ip("10.0.0.2", port: 1)),
                 ]
             ]
         )
@@ -214,7 +214,7 @@ struct CompositionTests {
 
     @Test("enforces the maximum number of backends")
     func limit() throws {
-        let many = (1...5_000).map { ListedBackend(name: "a:\($0)", address: .ip("10.0.0.1", port: $0)) }
+        let many = (1...5_000).map { BackendListEntry(name: "a:\($0)", address: .ip("10.0.0.1", port: $0)) }
         let composed = try composed("[{file: /x}, b:1]", Known(hosts: ["b": ["10.0.0.2"]], files: ["/x": many]))
         #expect(composed.backends.count == 4_096)
         #expect(composed.backends.first?.name == "b:1")

@@ -11,7 +11,7 @@ struct RemoteListTests {
     /// A mock HTTP server.
     private final class Server: Sendable {
         private struct State {
-            var answer = ListAnswer.failed(reason: "connection refused")
+            var answer = ListFetchResult.failed(reason: "connection refused")
             var requests: [[String: String]] = []
         }
 
@@ -25,7 +25,7 @@ struct RemoteListTests {
 
         /// Sets the response to later requests.
         func set(_ body: String, status: Int = 200, _ fields: (String, String)...) {
-            let answer = ListAnswer.answer(
+            let answer = ListFetchResult.answer(
                 status: status,
                 fields: fields.map { (name: $0.0, value: $0.1) },
                 body: Array(body.utf8)
@@ -35,7 +35,7 @@ struct RemoteListTests {
 
         func fail(_ reason: String) { state.withLock { $0.answer = .failed(reason: reason) } }
 
-        func fetch(_ fields: [(name: String, value: String)]) -> ListAnswer {
+        func fetch(_ fields: [(name: String, value: String)]) -> ListFetchResult {
             state.withLock { state in
                 state.requests.append(
                     Dictionary(fields.map { ($0.name.lowercased(), $0.value) }, uniquingKeysWith: { "\($0), \($1)" })
@@ -45,9 +45,9 @@ struct RemoteListTests {
         }
     }
 
-    private static let place = RemotePlace(pool: "main", name: "http://a/x")
-    private static let one = NameAnswer.found(
-        [ListedBackend(name: "10.0.0.1:1", address: .ip("10.0.0.1", port: 1))],
+    private static let place = RemoteListKey(pool: "main", name: "http://a/x")
+    private static let one = DiscoveryResult.found(
+        [BackendListEntry(name: "10.0.0.1:1", address: .ip("10.0.0.1", port: 1))],
         lifetime: .seconds(10)
     )
 
@@ -59,8 +59,8 @@ struct RemoteListTests {
         return try Configuration.load(yaml: yaml, file: "") { _ in nil }
     }
 
-    private static func lists(_ server: Server, _ keys: String = "") throws -> RemoteLists {
-        let lists = RemoteLists { _, fields in server.fetch(fields) }
+    private static func lists(_ server: Server, _ keys: String = "") throws -> RemoteListFetcher {
+        let lists = RemoteListFetcher { _, fields in server.fetch(fields) }
         #expect(lists.apply(try configuration(keys)) == [])
         return lists
     }
@@ -79,7 +79,7 @@ struct RemoteListTests {
     func versions(fields: [(String, String)], asked: [String: String]) async throws {
         let server = Server()
         let lists = try Self.lists(server)
-        let answer = ListAnswer.answer(status: 200, fields: fields.map { (name: $0.0, value: $0.1) }, body: [])
+        let answer = ListFetchResult.answer(status: 200, fields: fields.map { (name: $0.0, value: $0.1) }, body: [])
         #expect(answer.version.map { [$0.name.lowercased(): $0.value] } ?? [:] == asked)
         _ = await lists.look(at: Self.place)
         #expect(server.requests[0]["accept-encoding"] == "identity" && server.lastVersion == [:])
@@ -140,7 +140,7 @@ struct RemoteListTests {
         var logger = Logger(label: "test")
         logger.logLevel = .critical
         return Discovery(
-            lookup: TestNames(),
+            lookup: MockNameLookup(),
             fetching: { _, fields in server.fetch(fields) },
             logger: logger,
             patience: .seconds(60)
@@ -163,9 +163,9 @@ struct RemoteListTests {
     func pool() async throws {
         let server = Server()
         let discovery = Self.discovery(server)
-        let told = AgedList(values: [ListedBackend(name: "b:1", address: .ip("10.0.0.2", port: 1))], age: .seconds(9))
+        let told = AgedList(values: [BackendListEntry(name: "b:1", address: .ip("10.0.0.2", port: 1))], age: .seconds(9))
         discovery.apply(
-            MemberLists(addresses: { _ in nil }, services: { _ in nil }, backends: { $0 == Self.place ? told : nil })
+            PeerListQueries(addresses: { _ in nil }, services: { _ in nil }, backends: { $0 == Self.place ? told : nil })
         )
         func backends(_ keys: String) async throws -> [String] {
             await discovery.apply(try Self.configuration(keys)).pools[0].backends.map(\.name)

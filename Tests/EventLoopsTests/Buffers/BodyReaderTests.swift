@@ -9,7 +9,7 @@ import Testing
 
 @Suite struct BodyReaderTests {
     /// The result of feeding split input to a reader.
-    struct Reading: Equatable {
+    struct ReadResult: Equatable {
         var output: [UInt8] = []
         var results: [BodyReader.Result] = []
         /// The bytes left after the end of the body or after a failure.
@@ -21,9 +21,9 @@ import Testing
     }
 
     /// Feeds slices as a connection does, prepending unconsumed bytes to the next.
-    private func read(_ reader: BodyReader, _ pieces: [[UInt8]], as encoding: BodyReader.Encoding) -> Reading {
+    private func read(_ reader: BodyReader, _ pieces: [[UInt8]], as encoding: BodyReader.Encoding) -> ReadResult {
         var reader = reader
-        var reading = Reading()
+        var reading = ReadResult()
         var inbound = ByteBuffer()
         for piece in pieces {
             inbound.writeBytes(piece)
@@ -49,7 +49,7 @@ import Testing
         ] {
             #expect(reader.isComplete && !reader.endsByClosing)
             let reading = self.read(reader, [Array("GET /".utf8)], as: .asReceived)
-            #expect(reading == Reading(results: [.complete], rest: Array("GET /".utf8)))
+            #expect(reading == ReadResult(results: [.complete], rest: Array("GET /".utf8)))
         }
     }
 

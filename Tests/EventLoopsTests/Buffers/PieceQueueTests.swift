@@ -3,10 +3,10 @@ import Testing
 
 @testable import EventLoops
 
-@Suite struct PieceQueueTests {
+@Suite struct TLSWriteQueueTests {
     /// Returns the chunk sizes produced for buffers of these sizes, and verifies their content.
     private func sizes(_ buffers: Int...) -> [Int] {
-        var queue = PieceQueue()
+        var queue = TLSWriteQueue()
         var all: [UInt8] = []
         for size in buffers {
             let bytes = (0..<size).map { UInt8(truncatingIfNeeded: $0 &+ all.count) }
@@ -35,7 +35,7 @@ import Testing
     }
 
     @Test func what_comes_while_others_go_is_behind_them() {
-        var queue = PieceQueue()
+        var queue = TLSWriteQueue()
         queue.append(ByteBuffer(string: String(repeating: "a", count: 40_000)))
         #expect(queue.next()?.readableBytes == 32_000)
         queue.append(ByteBuffer(string: "b"))

@@ -33,7 +33,7 @@ import Testing
     @Test func the_first_bytes_of_a_backend_are_acknowledged_at_once() async throws {
         let listener = try ListeningSocket.open(.ip("127.0.0.1", port: 0))
         defer { listener.close() }
-        let (loop, notes) = (try SocketLoop.start(), ConnectionNotes())
+        let (loop, notes) = (try SocketLoop.start(), ConnectionRecorder())
         try await loop.submit {
             notes.connection = SocketConnection(to: listener.localAddress, on: loop)
             notes.connection?.user = notes
@@ -76,7 +76,7 @@ import Testing
     func a_handshake_ends_in_its_turn_with_one_packet(clientSpeaks: Bool) async throws {
         let listener = try ListeningSocket.open(.ip("127.0.0.1", port: 0))
         defer { listener.close() }
-        let (loop, notes) = (try SocketLoop.start(), ConnectionNotes())
+        let (loop, notes) = (try SocketLoop.start(), ConnectionRecorder())
         let packets = loop.makePromise(of: UInt32.self)
         try await loop.submit {
             let (connection, client) = (SocketConnection(to: listener.localAddress, on: loop), Client())
@@ -95,7 +95,7 @@ import Testing
     @Test func a_held_handshake_ends_when_its_user_says_so() async throws {
         let listener = try ListeningSocket.open(.ip("127.0.0.1", port: 0))
         defer { listener.close() }
-        let (loop, notes) = (try SocketLoop.start(), ConnectionNotes())
+        let (loop, notes) = (try SocketLoop.start(), ConnectionRecorder())
         let seen = loop.makePromise(of: (wasOwed: Bool, packets: UInt32).self)
         try await loop.submit {
             let connection = SocketConnection(to: listener.localAddress, on: loop)

@@ -6,7 +6,7 @@ import NIOCore
 @testable import EventLoops
 
 /// A connection delegate that records all events and reads on request.
-final class ConnectionNotes: ConnectionUser, @unchecked Sendable {
+final class ConnectionRecorder: ConnectionDelegate, @unchecked Sendable {
     enum Event: Equatable, Sendable {
         case connected
         case received(String)
@@ -74,16 +74,16 @@ final class ConnectionNotes: ConnectionUser, @unchecked Sendable {
 /// A connection on an event loop whose delegate records events.
 ///
 /// The test drives the peer with blocking calls.
-struct NotedConnection {
+struct RecordedConnection {
     let loop: SocketLoop
-    let notes: ConnectionNotes
+    let notes: ConnectionRecorder
     let peer: CInt
 
     /// `buffer`: The approximate size of the kernel's buffer for sent bytes; nil for the default.
     static func run(
         readsOn: Bool = true,
         buffer: CInt? = nil,
-        _ body: (NotedConnection) async throws -> Void
+        _ body: (RecordedConnection) async throws -> Void
     ) async throws {
         let listener = try ListeningSocket.open(.ip("127.0.0.1", port: 0))
         defer { listener.close() }
@@ -100,7 +100,7 @@ struct NotedConnection {
             setsockopt(accepted.socket, SOL_SOCKET, SO_SNDBUF, &buffer, socklen_t(MemoryLayout<CInt>.size))
         }
         let loop = try SocketLoop.start()
-        let notes = ConnectionNotes(readsOn: readsOn)
+        let notes = ConnectionRecorder(readsOn: readsOn)
         try await loop.submit {
             let connection = SocketConnection(accepted.socket, of: accepted.client, on: loop)
             connection.user = notes
@@ -108,7 +108,7 @@ struct NotedConnection {
             connection.open()
             if readsOn { notes.call { $0.read() } }
         }.get()
-        try await body(NotedConnection(loop: loop, notes: notes, peer: peer))
+        try await body(RecordedConnection(loop: loop, notes: notes, peer: peer))
         try await loop.submit { notes.call { $0.reset() } }.get()
         try await loop.shutdownGracefully()
     }
@@ -138,8 +138,8 @@ struct NotedConnection {
     }
 
     /// The events up to and including one of this kind.
-    func events(until last: ConnectionNotes.Event) async -> [ConnectionNotes.Event] {
-        var events: [ConnectionNotes.Event] = []
+    func events(until last: ConnectionRecorder.Event) async -> [ConnectionRecorder.Event] {
+        var events: [ConnectionRecorder.Event] = []
         for await event in self.notes.events {
             events.append(event)
             if event == last { break }

@@ -5,16 +5,16 @@ import Testing
 @testable import EventLoops
 
 /// The batching of small writes while an event loop handles events.
-@Suite(.timeLimit(.minutes(3))) struct OutboxTests {
+@Suite(.timeLimit(.minutes(3))) struct WriteBatcherTests {
     /// An operation that may follow a batched write.
-    enum Sequel: CaseIterable, Sendable {
+    enum FollowUp: CaseIterable, Sendable {
         case smallWrite, largeWrite, flushedWrite, close, closeWhenSent, endOutput, reset
 
         /// The bytes that the operation sends.
         var bytes: [UInt8] {
             switch self {
             case .smallWrite, .flushedWrite: Array("more".utf8)
-            case .largeWrite: Array(repeating: 7, count: Outbox.writeMax + 1)
+            case .largeWrite: Array(repeating: 7, count: WriteBatcher.writeMax + 1)
             case .close, .closeWhenSent, .endOutput, .reset: []
             }
         }
@@ -40,7 +40,7 @@ import Testing
 
     @Test(arguments: [true, false])
     func a_small_write_is_sent_behind_the_events_of_its_turn(isFlushed: Bool) async throws {
-        try await NotedConnection.run { pair in
+        try await RecordedConnection.run { pair in
             let peer = pair.peer
             try await pair.serve([
                 { connection in
@@ -55,19 +55,19 @@ import Testing
     }
 
     @Test func a_slow_event_ends_the_wait() async throws {
-        try await NotedConnection.run { pair in
+        try await RecordedConnection.run { pair in
             try await pair.serve([
                 { $0.send(ByteBuffer(string: "first")) },
-                { _ in usleep(UInt32(2 * Outbox.delayMax / 1_000)) },
+                { _ in usleep(UInt32(2 * WriteBatcher.delayMax / 1_000)) },
                 { #expect($0.output.held.isEmpty) },
             ])
             #expect(pair.hear(5) == Array("first".utf8))
         }
     }
 
-    @Test(arguments: Sequel.allCases)
-    func a_held_write_comes_before_all_that_follows(sequel: Sequel) async throws {
-        try await NotedConnection.run { pair in
+    @Test(arguments: FollowUp.allCases)
+    func a_held_write_comes_before_all_that_follows(sequel: FollowUp) async throws {
+        try await RecordedConnection.run { pair in
             try await pair.serve([
                 {
                     $0.send(ByteBuffer(string: "first"))
@@ -83,8 +83,8 @@ import Testing
     /// With a small socket buffer, some are only partly accepted.
     @Test(arguments: [nil, 8_192] as [CInt?])
     func many_writes_arrive_whole_and_in_order(buffer: CInt?) async throws {
-        let writes = (0..<60).map { Self.write($0, count: Outbox.writeMax - $0) }
-        try await NotedConnection.run(buffer: buffer) { pair in
+        let writes = (0..<60).map { Self.write($0, count: WriteBatcher.writeMax - $0) }
+        try await RecordedConnection.run(buffer: buffer) { pair in
             try await pair.serve([{ for write in writes { $0.send(ByteBuffer(bytes: write)) } }])
             let all = Array(writes.joined())
             #expect(pair.hear(all.count) == all)
@@ -93,10 +93,10 @@ import Testing
 
     /// A connection with TLS is closed as soon as nothing is queued.
     @Test func bytes_that_the_kernel_refuses_count_as_queued() async throws {
-        try await NotedConnection.run(buffer: 8_192) { pair in
+        try await RecordedConnection.run(buffer: 8_192) { pair in
             try await pair.serve([
                 { connection in
-                    let bytes = Self.write(0, count: Outbox.writeMax)
+                    let bytes = Self.write(0, count: WriteBatcher.writeMax)
                     while send(connection.socket, bytes, bytes.count, CInt(MSG_DONTWAIT)) > 0 {}
                     connection.send(ByteBuffer(bytes: bytes))
                     let queued = connection.queuedBytes
@@ -121,7 +121,7 @@ private final class Step: SocketSource {
     override func becameReady(_ events: SocketEvents, now: UInt64) { self.body() }
 }
 
-extension NotedConnection {
+extension RecordedConnection {
     /// Runs each step as a separate event within one loop iteration.
     fileprivate func serve(_ steps: [@Sendable (SocketConnection) -> Void]) async throws {
         let (loop, notes) = (self.loop, self.notes)

@@ -27,7 +27,7 @@ import Testing
     }
 
     @Test func bytes_come_as_often_as_they_are_asked_for() async throws {
-        try await NotedConnection.run(readsOn: false) { pair in
+        try await RecordedConnection.run(readsOn: false) { pair in
             pair.say("one")
             try await pair.call { $0.read() }
             #expect(await pair.events(until: .readEnded) == [.received("one"), .readEnded])
@@ -47,7 +47,7 @@ import Testing
     }
 
     @Test func a_client_that_has_finished_gets_all_and_then_the_end() async throws {
-        try await NotedConnection.run { pair in
+        try await RecordedConnection.run { pair in
             pair.say("last words")
             shutdown(pair.peer, CInt(SHUT_WR))
             _ = await pair.events(until: .inputEnded)
@@ -62,7 +62,7 @@ import Testing
     }
 
     @Test func a_connection_ends_when_all_is_sent() async throws {
-        try await NotedConnection.run(buffer: 8_192) { pair in
+        try await RecordedConnection.run(buffer: 8_192) { pair in
             let bytes = Self.pattern(500_000)
             try await pair.call {
                 $0.send(bytes)
@@ -77,7 +77,7 @@ import Testing
     }
 
     @Test func the_word_that_no_more_comes_is_sent_behind_all_and_told() async throws {
-        try await NotedConnection.run(buffer: 8_192) { pair in
+        try await RecordedConnection.run(buffer: 8_192) { pair in
             let bytes = Self.pattern(300_000)
             try await pair.call {
                 $0.send(bytes)
@@ -91,7 +91,7 @@ import Testing
     }
 
     @Test func who_writes_too_much_waits_until_the_other_end_has_read() async throws {
-        try await NotedConnection.run(buffer: 8_192) { pair in
+        try await RecordedConnection.run(buffer: 8_192) { pair in
             let bytes = Self.pattern(400_000)
             try await pair.call {
                 $0.send(bytes)
@@ -104,7 +104,7 @@ import Testing
     }
 
     @Test func what_was_said_before_a_reset_comes_before_it() async throws {
-        try await NotedConnection.run(readsOn: false) { pair in
+        try await RecordedConnection.run(readsOn: false) { pair in
             pair.say("answer")
             StreamSocket.resetOnClose(pair.peer)
             // Keep the descriptor valid, since the test's cleanup closes it.
@@ -124,13 +124,13 @@ import Testing
         let listener = try ListeningSocket.open(.ip("127.0.0.1", port: 0))
         listener.close()
         let loop = try SocketLoop.start()
-        let notes = ConnectionNotes()
+        let notes = ConnectionRecorder()
         try await loop.submit {
             let connection = SocketConnection(to: listener.localAddress, on: loop)
             connection.user = notes
             connection.send(ByteBuffer(string: "hello"))
         }.get()
-        var events: [ConnectionNotes.Event] = []
+        var events: [ConnectionRecorder.Event] = []
         for await event in notes.events { events.append(event) }
         #expect(events == [.ended(ECONNREFUSED)])
         try await loop.shutdownGracefully()
@@ -139,7 +139,7 @@ import Testing
     @Test(arguments: 1...6 as ClosedRange<UInt64>)
     func all_bytes_arrive_once_and_in_order(seed: UInt64) async throws {
         var random = FastGenerator(seed: seed)
-        try await NotedConnection.run(buffer: 4_096 << CInt(random.below(6))) { pair in
+        try await RecordedConnection.run(buffer: 4_096 << CInt(random.below(6))) { pair in
             var (start, read) = (0, 0)
             for _ in 0..<12 {
                 var steps: [(size: Int, isAtOnce: Bool, flushes: Bool)] = []

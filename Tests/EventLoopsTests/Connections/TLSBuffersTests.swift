@@ -8,7 +8,7 @@ import Testing
 /// Releasing the pages of NIOSSL's buffers.
 ///
 /// A released page reads as zeros.
-@Suite(.timeLimit(.minutes(3))) struct TLSBuffersTests {
+@Suite(.timeLimit(.minutes(3))) struct TLSBufferReclaimerTests {
     private static let size = 1 << 19
     private static let page = Int(getpagesize())
 
@@ -29,12 +29,12 @@ import Testing
 
     /// Runs a script on a connection's event loop, and returns what it has found.
     private func play<Found: Sendable>(
-        _ script: @escaping @Sendable (TLSBuffers, SocketConnection) -> Found
+        _ script: @escaping @Sendable (TLSBufferReclaimer, SocketConnection) -> Found
     ) async throws -> Found {
         let found = NIOLockedValueBox<Found?>(nil)
-        try await NotedConnection.run(buffer: 4_096) { pair in
+        try await RecordedConnection.run(buffer: 4_096) { pair in
             try await pair.call { socket in
-                let buffers = TLSBuffers(of: socket)
+                let buffers = TLSBufferReclaimer(of: socket)
                 found.withLockedValue { $0 = script(buffers, socket) }
                 buffers.end()
             }

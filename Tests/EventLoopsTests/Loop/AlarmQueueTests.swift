@@ -5,11 +5,11 @@ import Testing
 
 @testable import EventLoops
 
-@Suite struct AlarmQueueTests {
+@Suite struct ScheduledTaskQueueTests {
     @Test(arguments: 1...20 as ClosedRange<UInt64>)
     func tasks_come_in_the_order_of_their_times_whatever_is_cancelled(seed: UInt64) {
         var random = FastGenerator(seed: seed)
-        var queue = AlarmQueue()
+        var queue = ScheduledTaskQueue()
         var waiting: [(deadline: UInt64, number: UInt64)] = []
         var (now, number) = (UInt64(0), UInt64(0))
         var done: [UInt64] = []

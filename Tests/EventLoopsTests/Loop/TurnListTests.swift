@@ -2,9 +2,9 @@ import Testing
 
 @testable import EventLoops
 
-@Suite struct TurnListTests {
+@Suite struct DoubleBufferedListTests {
     @Test func what_comes_while_a_list_is_worked_off_is_in_the_next_one() {
-        var list = TurnList<Int>()
+        var list = DoubleBufferedList<Int>()
         #expect(list.isEmpty && list.take().isEmpty)
         for round in 0..<3 {
             list.append(round)

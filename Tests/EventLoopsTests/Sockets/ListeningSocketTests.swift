@@ -7,9 +7,9 @@ import Testing
 @testable import EventLoops
 
 @Suite struct ListeningSocketTests {
-    private let directory: TemporaryFolder
+    private let directory: TemporaryDirectory
 
-    init() throws { self.directory = try TemporaryFolder() }
+    init() throws { self.directory = try TemporaryDirectory() }
 
     /// Whether somebody accepts connections at an address.
     private func isListening(_ address: SocketAddress) -> Bool {
@@ -115,7 +115,7 @@ import Testing
         let error = self.failure(of: .unix(path)) as? ListeningSocket.Failure
         #expect(error?.errno == EADDRINUSE)
         #expect(self.type(of: path) == S_IFREG)
-        #expect(TemporaryFolder.content(of: path) == Array("precious".utf8))
+        #expect(TemporaryDirectory.content(of: path) == Array("precious".utf8))
     }
 
     @Test func a_path_that_cannot_be_is_an_error() {

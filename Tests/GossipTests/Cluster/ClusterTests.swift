@@ -5,8 +5,8 @@ import Testing
 
 /// Behaviour that needs several gossip machines.
 @Suite struct ClusterTests {
-    private func cluster(_ count: Int, seed: UInt64, loss: Double = 0, sendsLoad: Bool = true) -> MiniNetwork {
-        var network = MiniNetwork(seed: seed)
+    private func cluster(_ count: Int, seed: UInt64, loss: Double = 0, sendsLoad: Bool = true) -> GossipTestNetwork {
+        var network = GossipTestNetwork(seed: seed)
         network.loss = loss
         if !sendsLoad { network.loadInterval = nil }
         for index in 0..<count { network.add("n\(index)", seeds: [0, 1]) }
@@ -77,7 +77,7 @@ import Testing
 
     @Test func one_node_whose_udp_is_blocked_is_seen_through_tcp_and_nothing_flaps() {
         for seed in 1...3 {
-            var network = MiniNetwork(seed: UInt64(seed))
+            var network = GossipTestNetwork(seed: UInt64(seed))
             network.isUDPBlocked = { $0 == 3 || $1 == 3 }
             for index in 0..<5 { network.add("n\(index)", seeds: [0, 1]) }
             network.run(for: .seconds(20))
@@ -101,7 +101,7 @@ import Testing
 
     @Test func two_that_cannot_reach_each_other_do_not_kill_each_other() {
         for seed in 1...3 {
-            var network = MiniNetwork(seed: UInt64(seed))
+            var network = GossipTestNetwork(seed: UInt64(seed))
             network.isUDPBlocked = { ($0, $1) == (1, 2) || ($0, $1) == (2, 1) }
             network.isTCPBlocked = network.isUDPBlocked
             for index in 0..<5 { network.add("n\(index)", seeds: [0]) }
@@ -132,7 +132,7 @@ import Testing
     @Test func a_joiner_has_everyones_opinions_when_it_is_joined() {
         var network = cluster(5, seed: 8)
         for index in 0..<5 {
-            let opinion = Opinion(
+            let opinion = HealthReport(
                 key: BackendKey(rawValue: UInt64(index)),
                 isUp: index != 2,
                 streak: 4,

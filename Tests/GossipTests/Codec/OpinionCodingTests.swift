@@ -3,20 +3,20 @@ import Testing
 @testable import Gossip
 
 @Suite("Backend uptime encoding")
-struct OpinionCodingTests {
-    private func opinion(_ key: UInt64, upFor: UInt32?) -> Opinion {
-        Opinion(key: .init(rawValue: key), isUp: true, streak: 2, ageMilliseconds: 40, upForMilliseconds: upFor)
+struct HealthReportCodingTests {
+    private func opinion(_ key: UInt64, upFor: UInt32?) -> HealthReport {
+        HealthReport(key: .init(rawValue: key), isUp: true, streak: 2, ageMilliseconds: 40, upForMilliseconds: upFor)
     }
 
-    private func body(_ opinions: [Opinion]) throws -> [UInt8] {
+    private func body(_ opinions: [HealthReport]) throws -> [UInt8] {
         var writer = PayloadWriter(limit: 1_200)
-        writer.load(LoadPart(sequence: 3, opinions: opinions))
+        writer.load(LoadMessage(sequence: 3, opinions: opinions))
         var reader = try #require(PayloadReader(writer.bytes))
         _ = reader.next()
         return reader.body
     }
 
-    private func read(_ body: [UInt8]) throws -> LoadPart? {
+    private func read(_ body: [UInt8]) throws -> LoadMessage? {
         var writer = PayloadWriter(limit: 1_200)
         let mark = writer.begin(.load)
         writer.raw(body[...])
@@ -64,10 +64,10 @@ struct OpinionCodingTests {
 
     @Test("uptimes advance in repeated and forwarded reports")
     func ages() {
-        var own = OwnLoad()
+        var own = LocalLoad()
         own.update([self.opinion(1, upFor: 500), self.opinion(2, upFor: .max)], now: .seconds(10), max: 10)
         #expect(own.opinions(now: .seconds(12)).map(\.upForMilliseconds) == [2_500, UInt32.max])
-        var table = OpinionTable()
+        var table = HealthReportTable()
         let told = [self.opinion(1, upFor: 500), self.opinion(2, upFor: nil)]
         _ = table.receive(told, now: .seconds(1), max: 10, after: nil)
         let fresh = table.fresh(now: .seconds(4), within: .seconds(5))
@@ -76,7 +76,7 @@ struct OpinionCodingTests {
 
     @Test("packets stay within the size limit for any uptime")
     func limit() throws {
-        var own = OwnLoad()
+        var own = LocalLoad()
         own.update((0..<500 as Range<UInt64>).map { self.opinion($0, upFor: .max) }, now: .zero, max: 1_000)
         for part in own.tick(now: .seconds(1), refreshPeriod: .zero, limit: 1_100, wantsRelay: false) {
             var writer = PayloadWriter(limit: 1_100)

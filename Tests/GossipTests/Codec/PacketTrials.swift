@@ -4,44 +4,44 @@ import Testing
 @testable import Gossip
 
 /// Fuzzed payloads must not trap or cause unbounded growth.
-@Suite struct PacketTrials {
+@Suite struct PacketFuzzTests {
     /// A payload with many kinds of message.
     private static let sample = [UInt8].payload { writer in
-        writer.ping(Ping(sequence: 5, target: Script.ownTarget, wantsRecord: true))
-        writer.member(Script.record(1, .suspect, 3, accuser: 2))
-        writer.member(Script.record(9, .dead, 1))
+        writer.ping(Ping(sequence: 5, target: GossipHarness.ownTarget, wantsRecord: true))
+        writer.member(GossipHarness.record(1, .suspect, 3, accuser: 2))
+        writer.member(GossipHarness.record(9, .dead, 1))
         writer.override(
-            Decision(
+            BackendOverride(
                 subject: .init(pool: "p", backend: "b", property: .weight),
                 value: 5,
-                time: HybridTime(milliseconds: Script.wallStart),
+                time: HybridTime(milliseconds: GossipHarness.wallStart),
                 origin: "m1",
-                expiry: Script.wallStart + 5_000
+                expiry: GossipHarness.wallStart + 5_000
             )
         )
         writer.load(
-            LoadPart(
+            LoadMessage(
                 sequence: 4,
                 report: LoadReport(counts: [.init(key: BackendKey(rawValue: 9), inFlight: 3)], inFlight: 3),
-                opinions: [Opinion(key: BackendKey(rawValue: 9), isUp: true, streak: 3, ageMilliseconds: 8)]
+                opinions: [HealthReport(key: BackendKey(rawValue: 9), isUp: true, streak: 3, ageMilliseconds: 8)]
             )
         )
         writer.digest(Digest(members: 1, overrides: 2), isAnswer: false)
-        writer.pingRequest(PingRequest(sequence: 8, target: Script.target(2), waitMilliseconds: 100))
-        writer.streamPing(Script.ownTarget)
+        writer.pingRequest(PingRequest(sequence: 8, target: GossipHarness.target(2), waitMilliseconds: 100))
+        writer.streamPing(GossipHarness.ownTarget)
         writer.flags(.stateRequest, 7)
         _ = writer.opinions(
-            [Opinion(key: BackendKey(rawValue: 9), isUp: false, streak: 1, ageMilliseconds: 2)],
-            of: Script.identity(2)
+            [HealthReport(key: BackendKey(rawValue: 9), isUp: false, streak: 1, ageMilliseconds: 2)],
+            of: GossipHarness.identity(2)
         )
-        writer.pathRequest(PathRequest(survey: 3, names: [Script.target(1).nameHash, 9]))
+        writer.pathRequest(ConnectivityRequest(survey: 3, names: [GossipHarness.target(1).nameHash, 9]))
         writer.pathAnswer(
-            PathAnswer(isOver: true, entries: [.init(name: 9, result: PathResult(udp: true, tcp: false))])
+            ConnectivityResponse(isOver: true, entries: [.init(name: 9, result: ConnectivityResult(udp: true, tcp: false))])
         )
     }
 
     /// The mutated sample, or random bytes after a valid prefix.
-    private static func payload(_ maker: inout InputMaker) -> [UInt8] {
+    private static func payload(_ maker: inout FuzzInputGenerator) -> [UInt8] {
         if maker.chance(50) { return maker.mutated(sample, pieces: ["\0", "\u{1}", "\u{7F}", "\u{7F}\u{7F}"]) }
         return [PayloadFormat.version, UInt8(maker.below(18))] + maker.bytes(below: 120)
     }
@@ -49,7 +49,7 @@ import Testing
     /// Re-encodes a message.
     ///
     /// Returns false for kinds that only the machine can write.
-    private static func write(_ said: Said, _ writer: inout PayloadWriter) -> Bool {
+    private static func write(_ said: DecodedGossipMessage, _ writer: inout PayloadWriter) -> Bool {
         switch said {
         case .ping(let ping): writer.ping(ping)
         case .ack(let sequence): writer.answer(.ack, sequence: sequence)
@@ -72,13 +72,13 @@ import Testing
         var readable = 0
         try await tryInputs(15_000) { maker in
             let payload = Self.payload(&maker)
-            let said = Said.all(payload)
+            let said = DecodedGossipMessage.all(payload)
             try #require(said.count <= payload.count)
             for message in said {
                 var writer = PayloadWriter(limit: 1 << 20)
                 guard Self.write(message, &writer) else { continue }
                 readable += 1
-                try #require(Said.all(writer.bytes) == [message], "\(payload)")
+                try #require(DecodedGossipMessage.all(writer.bytes) == [message], "\(payload)")
             }
         }
         #expect(readable > 10_000)
@@ -86,11 +86,11 @@ import Testing
 
     @Test func a_machine_stays_itself_whatever_comes() async throws {
         try await tryInputs(150) { maker in
-            var script = Script.running(3, seeds: [Script.address(40)], seed: maker.next())
+            var script = GossipHarness.running(3, seeds: [GossipHarness.address(40)], seed: maker.next())
             for round in 0..<100 {
                 let payload = Self.payload(&maker)
                 let index = 1 + maker.below(5)
-                let identity = Script.identity(index)
+                let identity = GossipHarness.identity(index)
                 switch maker.below(4) {
                 case 0:
                     let (answer, effects) = script.machine.answer(
@@ -104,7 +104,7 @@ import Testing
                     script.step(.exchangeEnded(id: id, answer: payload, sender: identity))
                 default:
                     let effects = script.step(
-                        .packet(payload: payload, sender: identity, source: Script.address(index))
+                        .packet(payload: payload, sender: identity, source: GossipHarness.address(index))
                     )
                     try #require(effects.sizes.allSatisfy { $0 <= GossipSettings().payloadMax })
                     try #require(effects.count < 64)
@@ -113,7 +113,7 @@ import Testing
                 if round.isMultiple(of: 50) { script.pass(.milliseconds(100)) }
             }
             try #require(script.machine.table.count <= GossipSettings().membersMax)
-            try #require(script.machine.table.entries[0].identity == Script.own)
+            try #require(script.machine.table.entries[0].identity == GossipHarness.own)
             try #require(script.machine.news.count <= 512)
         }
     }

@@ -5,19 +5,19 @@ import Testing
 
 /// Overrides that add or remove backends.
 @Suite struct AdditionTests {
-    private let subject = Decision.Subject(pool: "web", backend: "10.0.0.7:8000", property: .presence)
+    private let subject = BackendOverride.Subject(pool: "web", backend: "10.0.0.7:8000", property: .presence)
 
-    private func addition(_ value: UInt32?, at milliseconds: Int64, of origin: String = "m1") -> Decision {
-        let time = HybridTime(milliseconds: UInt64(Int64(Script.wallStart) + milliseconds))
-        return Decision(subject: subject, value: value, time: time, origin: origin)
+    private func addition(_ value: UInt32?, at milliseconds: Int64, of origin: String = "m1") -> BackendOverride {
+        let time = HybridTime(milliseconds: UInt64(Int64(GossipHarness.wallStart) + milliseconds))
+        return BackendOverride(subject: subject, value: value, time: time, origin: origin)
     }
 
     /// A running node whose peers have announced these protocol numbers.
-    private func running(understanding numbers: UInt8?...) -> Script {
-        var script = Script.running(numbers.count)
+    private func running(understanding numbers: UInt8?...) -> GossipHarness {
+        var script = GossipHarness.running(numbers.count)
         for (index, number) in numbers.enumerated() {
             guard let number else { continue }
-            script.hear(index + 1) { $0.load(LoadPart(protocolNumber: number, sequence: 1)) }
+            script.hear(index + 1) { $0.load(LoadMessage(protocolNumber: number, sequence: 1)) }
         }
         script.done = []
         return script
@@ -27,7 +27,7 @@ import Testing
         var script = running(understanding: 4, 4)
         let effects = script.step(.decide(subject, value: 5, expiry: nil))
         let made = try #require(effects.views.last?.decisions.first)
-        #expect(made.value == 5 && made.origin == "own" && made.time.milliseconds == Script.wallStart)
+        #expect(made.value == 5 && made.origin == "own" && made.time.milliseconds == GossipHarness.wallStart)
         #expect(effects.kept == [[made]])
         for index in 1...2 { #expect(effects.sent(to: index) == [.addition(made)]) }
         #expect(script.step(.load(LoadReport())).sent(to: 1).first == .addition(made))
@@ -37,9 +37,9 @@ import Testing
     @Test func the_last_word_holds_and_what_was_taken_back_is_remembered() {
         var script = running(understanding: 4)
         script.hear(1) { $0.decision(addition(1, at: -10)) }
-        #expect(script.hear(1) { $0.decision(addition(Decision.removed, at: -11)) } == [])
-        let later = script.hear(1) { $0.decision(addition(Decision.removed, at: -10, of: "z")) }
-        #expect(later.views.last?.decisions.map(\.value) == [Decision.removed])
+        #expect(script.hear(1) { $0.decision(addition(BackendOverride.removed, at: -11)) } == [])
+        let later = script.hear(1) { $0.decision(addition(BackendOverride.removed, at: -10, of: "z")) }
+        #expect(later.views.last?.decisions.map(\.value) == [BackendOverride.removed])
         let effects = script.step(.decide(subject, value: nil, expiry: nil))
         #expect(effects.views.map(\.decisions) == [[]])
         #expect(effects.kept.last?.map(\.value) == [nil])
@@ -48,15 +48,15 @@ import Testing
 
     @Test func both_kinds_of_decisions_have_one_clock() throws {
         var script = running(understanding: 4)
-        script.hear(1) { $0.decision(addition(Decision.removed, at: 600_000)) }
-        let weight = Decision.Subject(pool: "web", backend: "b", property: .weight)
+        script.hear(1) { $0.decision(addition(BackendOverride.removed, at: 600_000)) }
+        let weight = BackendOverride.Subject(pool: "web", backend: "b", property: .weight)
         let made = script.step(.decide(weight, value: 1, expiry: nil)).views.last?.decisions.last
-        #expect(made?.time == HybridTime(milliseconds: Script.wallStart + 600_000, counter: 1))
+        #expect(made?.time == HybridTime(milliseconds: GossipHarness.wallStart + 600_000, counter: 1))
     }
 
     @Test func an_addition_ends_by_itself() {
         var script = running()
-        script.step(.decide(subject, value: 1, expiry: Script.wallStart + 5_000))
+        script.step(.decide(subject, value: 1, expiry: GossipHarness.wallStart + 5_000))
         #expect(script.done.views.last?.decisions.count == 1)
         script.pass(.seconds(7))
         #expect(script.done.views.last?.decisions == [])
@@ -65,10 +65,10 @@ import Testing
     @Test func a_member_of_an_earlier_release_is_told_nothing_that_it_does_not_know() throws {
         // The third member has not announced a protocol number.
         var script = running(understanding: 3, 4, nil)
-        script.step(.decide(subject, value: Decision.removed, expiry: nil))
+        script.step(.decide(subject, value: BackendOverride.removed, expiry: nil))
         for sequence in 2..<200 as Range<UInt64> {
             for (index, number) in [(1, 3), (2, 4)] as [(Int, UInt8)] {
-                script.hear(index) { $0.load(LoadPart(protocolNumber: number, sequence: sequence)) }
+                script.hear(index) { $0.load(LoadMessage(protocolNumber: number, sequence: sequence)) }
             }
             script.hear(3) { $0.digest(Digest(members: sequence, overrides: 0), isAnswer: false) }
             script.step(.load(LoadReport()))
@@ -79,7 +79,7 @@ import Testing
             #expect(said.contains { if case .digest = $0 { true } else { false } })
             #expect(said.compactMap(\.addition).isEmpty)
             #expect(!said.contains { if case .digest(let digest, _) = $0 { digest.additions != nil } else { false } })
-            for exchange in script.done.exchanges where exchange.to == Script.address(index) {
+            for exchange in script.done.exchanges where exchange.to == GossipHarness.address(index) {
                 #expect(exchange.request.compactMap(\.addition).isEmpty)
             }
         }
@@ -90,8 +90,8 @@ import Testing
             writer.byte(3)
             writer.end(mark)
         }
-        let answer = script.machine.answer(now: script.moment, request: old, sender: Script.identity(1)).answer
-        #expect(Said.all(try #require(answer)).compactMap(\.addition).isEmpty)
+        let answer = script.machine.answer(now: script.moment, request: old, sender: GossipHarness.identity(1)).answer
+        #expect(DecodedGossipMessage.all(try #require(answer)).compactMap(\.addition).isEmpty)
         let today = try #require(script.ask(2) { $0.flags(.stateRequest, TransferSections.all.rawValue) }.answer)
         #expect(today.compactMap(\.addition).count == 1)
     }
@@ -100,55 +100,55 @@ import Testing
         var script = running(understanding: 3)
         // Let the membership updates drain. Peers keep sending, since silence would create more updates.
         for sequence in 2..<100 as Range<UInt64> {
-            script.hear(1) { $0.load(LoadPart(protocolNumber: 3, sequence: sequence)) }
+            script.hear(1) { $0.load(LoadMessage(protocolNumber: 3, sequence: sequence)) }
             script.pass(.milliseconds(50))
         }
-        script.step(.decide(subject, value: Decision.removed, expiry: nil))
+        script.step(.decide(subject, value: BackendOverride.removed, expiry: nil))
         #expect(script.machine.agenda.news == nil && !script.machine.news.isEmpty)
-        script.hear(1) { $0.load(LoadPart(protocolNumber: 4, sequence: 100)) }
+        script.hear(1) { $0.load(LoadMessage(protocolNumber: 4, sequence: 100)) }
         #expect(script.machine.agenda.news != nil)
     }
 
     @Test func what_only_a_later_release_knows_is_not_taken() {
-        var payload = [UInt8].payload { $0.decision(addition(Decision.removed, at: 0)) }
+        var payload = [UInt8].payload { $0.decision(addition(BackendOverride.removed, at: 0)) }
         // Version, kind and length come before the flags.
         payload[3] = 9 << 2 | 1
         var script = running(understanding: 4)
         let effects = script.step(
-            .packet(payload: payload, sender: Script.identity(1), source: Script.address(1))
+            .packet(payload: payload, sender: GossipHarness.identity(1), source: GossipHarness.address(1))
         )
-        #expect(effects.views.isEmpty && effects.notes == [.malformed(sender: Script.identity(1))])
+        #expect(effects.views.isEmpty && effects.notes == [.malformed(sender: GossipHarness.identity(1))])
     }
 
     @Test(
-        arguments: [nil, Decision.removed, 0, 256] as [UInt32?],
+        arguments: [nil, BackendOverride.removed, 0, 256] as [UInt32?],
         [nil, 9] as [UInt64?]
     )
     func an_addition_comes_back_as_it_was(value: UInt32?, expiry: UInt64?) {
         var addition = addition(value, at: 3)
         addition.expiry = expiry
-        #expect(Said.all(.payload { $0.decision(addition) }) == [.addition(addition)])
+        #expect(DecodedGossipMessage.all(.payload { $0.decision(addition) }) == [.addition(addition)])
     }
 
     @Test func beyond_the_limit_additions_are_refused_but_those_taken_back_give_way() {
-        var settings = Script.settings
+        var settings = GossipHarness.settings
         settings.overridesMax = 3
-        var script = Script.running(0, settings: settings)
+        var script = GossipHarness.running(0, settings: settings)
         func decide(_ index: Int, _ value: UInt32?) -> [GossipEffect] {
-            let subject = Decision.Subject(pool: "web", backend: "10.0.0.\(index):80", property: .presence)
+            let subject = BackendOverride.Subject(pool: "web", backend: "10.0.0.\(index):80", property: .presence)
             return script.step(.decide(subject, value: value, expiry: nil))
         }
-        for index in 1...3 { _ = decide(index, Decision.removed) }
-        #expect(decide(4, Decision.removed).notes == [.limitReached("additions")])
+        for index in 1...3 { _ = decide(index, BackendOverride.removed) }
+        #expect(decide(4, BackendOverride.removed).notes == [.limitReached("additions")])
         _ = decide(2, nil)
-        let kept = decide(4, Decision.removed).kept.last?.map(\.subject.backend)
+        let kept = decide(4, BackendOverride.removed).kept.last?.map(\.subject.backend)
         #expect(kept == ["10.0.0.1:80", "10.0.0.3:80", "10.0.0.4:80"])
     }
 
     // MARK: Several members
 
-    private func cluster(_ count: Int, seed: UInt64, loss: Double = 0) throws -> MiniNetwork {
-        var network = MiniNetwork(seed: seed)
+    private func cluster(_ count: Int, seed: UInt64, loss: Double = 0) throws -> GossipTestNetwork {
+        var network = GossipTestNetwork(seed: seed)
         network.loss = loss
         for index in 0..<count { network.add("n\(index)", seeds: [0, 1]) }
         let time = network.run(atMost: .seconds(20)) { $0.isWhole }
@@ -156,7 +156,7 @@ import Testing
         return network
     }
 
-    private func isEverywhere(_ value: UInt32?) -> (MiniNetwork) -> Bool {
+    private func isEverywhere(_ value: UInt32?) -> (GossipTestNetwork) -> Bool {
         { network in network.up.allSatisfy { network.nodes[$0].additions.first?.value == value } }
     }
 
@@ -177,29 +177,29 @@ import Testing
         network.isUDPBlocked = { ($0 < 3) != ($1 < 3) }
         network.isTCPBlocked = network.isUDPBlocked
         network.run(for: .seconds(30))
-        let other = Decision.Subject(pool: "web", backend: "10.0.0.8:8000", property: .presence)
-        network.deliver(.decide(subject, value: Decision.removed, expiry: nil), to: 0)
+        let other = BackendOverride.Subject(pool: "web", backend: "10.0.0.8:8000", property: .presence)
+        network.deliver(.decide(subject, value: BackendOverride.removed, expiry: nil), to: 0)
         network.run(for: .seconds(1))
         network.deliver(.decide(subject, value: 2, expiry: nil), to: 5)
-        network.deliver(.decide(other, value: Decision.removed, expiry: nil), to: 1)
+        network.deliver(.decide(other, value: BackendOverride.removed, expiry: nil), to: 1)
         network.run(for: .seconds(5))
         #expect(network.nodes[7].additions.count == 1)
         network.isUDPBlocked = { _, _ in false }
         network.isTCPBlocked = network.isUDPBlocked
         let healed = network.run(atMost: .seconds(10)) { network in
-            network.nodes.allSatisfy { $0.additions.map(\.value) == [2, Decision.removed] }
+            network.nodes.allSatisfy { $0.additions.map(\.value) == [2, BackendOverride.removed] }
         }
         #expect(healed != nil)
     }
 
     @Test func a_node_knows_the_additions_when_it_has_joined() throws {
         var network = try cluster(3, seed: 4)
-        network.deliver(.decide(subject, value: Decision.removed, expiry: nil), to: 2)
+        network.deliver(.decide(subject, value: BackendOverride.removed, expiry: nil), to: 2)
         network.run(for: .seconds(1))
         let late = network.add("late", seeds: [0])
         let time = network.run(atMost: .seconds(5)) { $0.nodes[late].isJoined }
         #expect(time != nil)
-        #expect(network.nodes[late].additions.map(\.value) == [Decision.removed])
+        #expect(network.nodes[late].additions.map(\.value) == [BackendOverride.removed])
     }
 
     @Test func what_one_node_kept_comes_back_to_all_when_it_joins_and_what_was_taken_back_does_not() throws {
@@ -220,10 +220,10 @@ import Testing
         var network = try cluster(4, seed: 6)
         network.isTCPBlocked = { $0 == 3 || $1 == 3 }
         network.isUDPBlocked = network.isTCPBlocked
-        network.deliver(.decide(subject, value: Decision.removed, expiry: nil), to: 0)
+        network.deliver(.decide(subject, value: BackendOverride.removed, expiry: nil), to: 0)
         network.run(for: .seconds(2))
         network.isUDPBlocked = { _, _ in false }
-        let time = network.run(atMost: .seconds(20), until: isEverywhere(Decision.removed))
+        let time = network.run(atMost: .seconds(20), until: isEverywhere(BackendOverride.removed))
         #expect(time != nil)
     }
 }

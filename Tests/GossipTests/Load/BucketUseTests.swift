@@ -19,7 +19,7 @@ struct BucketUseTests {
     @Test("bucket usage round-trips with and without health reports", arguments: [0, 3], [nil, 70] as [UInt32?])
     func roundTrip(opinions: Int, upFor: UInt32?) {
         let opinions = (0..<opinions).map {
-            Opinion(
+            HealthReport(
                 key: .init(rawValue: UInt64($0)),
                 isUp: true,
                 streak: 2,
@@ -28,14 +28,14 @@ struct BucketUseTests {
             )
         }
         let most = [LoadReport.BucketUse(key: BucketKey(rawValue: .max), microseconds: .max)]
-        let part = LoadPart(sequence: 3, report: self.report(self.uses(5) + most), opinions: opinions)
-        #expect(Said.all(.payload { $0.load(part) }) == [.load(part)])
+        let part = LoadMessage(sequence: 3, report: self.report(self.uses(5) + most), opinions: opinions)
+        #expect(DecodedGossipMessage.all(.payload { $0.load(part) }) == [.load(part)])
     }
 
     @Test("older releases can read the preceding fields")
     func compatible() throws {
         func body(_ uses: [LoadReport.BucketUse]) throws -> [UInt8] {
-            let payload = [UInt8].payload { $0.load(LoadPart(sequence: 3, report: self.report(uses))) }
+            let payload = [UInt8].payload { $0.load(LoadMessage(sequence: 3, report: self.report(uses))) }
             var reader = try #require(PayloadReader(payload))
             _ = reader.next()
             return reader.body
@@ -46,21 +46,21 @@ struct BucketUseTests {
 
     @Test("each use is sent once to every member")
     func once() {
-        var script = Script.running(2)
+        var script = GossipHarness.running(2)
         let effects = script.step(.load(self.report(self.uses(7))))
         for member in 1...2 {
             #expect(effects.sent(to: member).compactMap(\.load).flatMap(\.report.bucketUses) == self.uses(7))
         }
         // Sending health reports may resend the previous load.
         script.now += .seconds(2)
-        let opinion = Opinion(key: .init(rawValue: 1), isUp: true, streak: 1, ageMilliseconds: 0)
+        let opinion = HealthReport(key: .init(rawValue: 1), isUp: true, streak: 1, ageMilliseconds: 0)
         let later = script.step(.opinions([opinion])).sent(to: 1).compactMap(\.load)
         #expect(!later.isEmpty && later.allSatisfy { $0.report.bucketUses.isEmpty })
     }
 
     @Test("balancing data takes priority, and packets stay within the size limit")
     func order() {
-        var script = Script.running(1)
+        var script = GossipHarness.running(1)
         let effects = script.step(.load(self.report(self.uses(64), backends: 200)))
         let parts = effects.sent(to: 1).compactMap(\.load)
         #expect(parts.first?.report.counts.isEmpty == false && parts.first?.report.bucketUses.isEmpty == true)

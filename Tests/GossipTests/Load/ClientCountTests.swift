@@ -5,7 +5,7 @@ import Testing
 @Suite("Connection counts of clients near a limit")
 struct ClientCountTests {
     private func counts(_ total: Int, count: UInt32 = 9) -> [LoadReport.ClientCount] {
-        (0..<total).map { .init(key: CountedKey(rawValue: UInt64($0)), count: count, asks: $0.isMultiple(of: 2)) }
+        (0..<total).map { .init(key: ClientCountKey(rawValue: UInt64($0)), count: count, asks: $0.isMultiple(of: 2)) }
     }
 
     private func report(_ counts: [LoadReport.ClientCount], uses: Int = 0, backends: Int = 1) -> LoadReport {
@@ -20,17 +20,17 @@ struct ClientCountTests {
     @Test("client counts round-trip with and without the preceding fields", arguments: [0, 3], [0, 2])
     func roundTrip(opinions: Int, uses: Int) {
         let opinions = (0..<opinions).map {
-            Opinion(key: .init(rawValue: UInt64($0)), isUp: true, streak: 2, ageMilliseconds: 40)
+            HealthReport(key: .init(rawValue: UInt64($0)), isUp: true, streak: 2, ageMilliseconds: 40)
         }
-        let most = [LoadReport.ClientCount(key: CountedKey(rawValue: .max), count: .max, asks: true)]
-        let part = LoadPart(sequence: 3, report: self.report(self.counts(5) + most, uses: uses), opinions: opinions)
-        #expect(Said.all(.payload { $0.load(part) }) == [.load(part)])
+        let most = [LoadReport.ClientCount(key: ClientCountKey(rawValue: .max), count: .max, asks: true)]
+        let part = LoadMessage(sequence: 3, report: self.report(self.counts(5) + most, uses: uses), opinions: opinions)
+        #expect(DecodedGossipMessage.all(.payload { $0.load(part) }) == [.load(part)])
     }
 
     @Test("older releases can read the preceding fields")
     func compatible() throws {
         func body(_ counts: [LoadReport.ClientCount]) throws -> [UInt8] {
-            let payload = [UInt8].payload { $0.load(LoadPart(sequence: 3, report: self.report(counts, uses: 2))) }
+            let payload = [UInt8].payload { $0.load(LoadMessage(sequence: 3, report: self.report(counts, uses: 2))) }
             var reader = try #require(PayloadReader(payload))
             _ = reader.next()
             return reader.body
@@ -41,7 +41,7 @@ struct ClientCountTests {
 
     @Test("a removed client is sent as 0, and packets stay within the size limit")
     func farewell() {
-        var script = Script.running(1)
+        var script = GossipHarness.running(1)
         let effects = script.step(.load(self.report(self.counts(90), backends: 200)))
         let parts = effects.sent(to: 1).compactMap(\.load)
         #expect(Set(parts.flatMap(\.report.clientCounts).map(\.key.rawValue)).count == 90)

@@ -16,11 +16,11 @@ import Testing
     }
 
     @Test func load_goes_straight_to_all_who_live_with_every_event() {
-        var script = Script.running(5)
-        script.hear(1) { $0.member(Script.record(5, .left, 1)) }
+        var script = GossipHarness.running(5)
+        script.hear(1) { $0.member(GossipHarness.record(5, .left, 1)) }
         let effects = script.step(.load(report([1, 2], inFlight: 9)))
         let loads = effects.filter { if case .send = $0 { true } else { false } }
-        #expect(Set(loads.addressees) == Set((1...4).map(Script.address)))
+        #expect(Set(loads.addressees) == Set((1...4).map(GossipHarness.address)))
         #expect(loads.addressees.count == 4)
         let part = effects.sent(to: 1).compactMap(\.load).first
         #expect(part?.report == report([1, 2], inFlight: 9))
@@ -28,7 +28,7 @@ import Testing
     }
 
     @Test func a_packet_names_what_changed_and_a_share_of_the_rest() {
-        var script = Script.running(1)
+        var script = GossipHarness.running(1)
         var values = Array(repeating: 1, count: 50)
         script.step(.load(report(values)))
         script.pass(.milliseconds(100))
@@ -43,7 +43,7 @@ import Testing
     }
 
     @Test(arguments: [1, 7, 20, 100, 1_000]) func everything_is_named_within_the_refresh_period(count: Int) {
-        var script = Script.running(1)
+        var script = GossipHarness.running(1)
         let values = Array(0..<count)
         script.step(.load(report(values)))
         for _ in 0..<20 {
@@ -52,7 +52,7 @@ import Testing
         }
         script.done = []
         for _ in 0..<10 {
-            script.hear(1) { $0.load(LoadPart(sequence: 1)) }
+            script.hear(1) { $0.load(LoadMessage(sequence: 1)) }
             script.pass(.milliseconds(100))
             let effects = script.step(.load(report(values)))
             #expect(effects.sizes.allSatisfy { $0 <= 1_100 })
@@ -65,7 +65,7 @@ import Testing
     }
 
     @Test func many_changes_take_several_packets_and_no_more_than_four() {
-        var script = Script.running(1)
+        var script = GossipHarness.running(1)
         for tick in 0..<5 {
             let effects = script.step(.load(report(Array(repeating: tick, count: 2_000))))
             let parts = effects.sent(to: 1).compactMap(\.load)
@@ -77,14 +77,14 @@ import Testing
     }
 
     @Test func a_backend_that_vanished_is_told_as_idle_for_a_while() {
-        var script = Script.running(1)
+        var script = GossipHarness.running(1)
         script.step(.load(report([1, 2, 3])))
         script.done = []
         #expect(idleWords(of: 2, last: report([1, 2]), &script) == Array(repeating: 0, count: 10))
     }
 
     @Test func a_backend_that_vanished_when_it_was_idle_is_told_again_since_that_word_may_be_lost() {
-        var script = Script.running(1)
+        var script = GossipHarness.running(1)
         script.step(.load(report([1, 2, 3])))
         script.pass(.milliseconds(100))
         script.step(.load(report([1, 2, 0])))
@@ -93,7 +93,7 @@ import Testing
     }
 
     /// The counts sent for a backend after the report permanently changes to `last`.
-    private func idleWords(of backend: UInt64, last: LoadReport, _ script: inout Script) -> [UInt32] {
+    private func idleWords(of backend: UInt64, last: LoadReport, _ script: inout GossipHarness) -> [UInt32] {
         for _ in 0..<150 {
             script.hear(1) { $0.pad(to: 9) }
             script.pass(.milliseconds(100))
@@ -104,48 +104,48 @@ import Testing
     }
 
     @Test func a_newcomer_gets_everything_with_the_next_packet() {
-        var script = Script.running(1)
+        var script = GossipHarness.running(1)
         let values = Array(1...60)
         for _ in 0..<5 {
             script.step(.load(report(values)))
             script.pass(.milliseconds(100))
         }
-        script.hear(2) { $0.member(Script.record(2)) }
+        script.hear(2) { $0.member(GossipHarness.record(2)) }
         let part = script.step(.load(report(values))).sent(to: 2).compactMap(\.load).first
         #expect(part?.report.counts.count == 60)
     }
 
     @Test func only_what_a_packet_names_is_reported_and_older_packets_are_ignored() {
-        var script = Script.running(2)
-        let first = LoadPart(sequence: 5, report: report([7]))
+        var script = GossipHarness.running(2)
+        let first = LoadMessage(sequence: 5, report: report([7]))
         #expect(script.hear(1) { $0.load(first) }.loads.map(\.report) == [report([7])])
-        #expect(script.hear(1) { $0.load(LoadPart(sequence: 4, report: report([8]))) } == [])
+        #expect(script.hear(1) { $0.load(LoadMessage(sequence: 4, report: report([8]))) } == [])
         // Another part of the same tick.
-        #expect(script.hear(1) { $0.load(LoadPart(sequence: 5, report: report([1]))) }.loads.count == 1)
+        #expect(script.hear(1) { $0.load(LoadMessage(sequence: 5, report: report([1]))) }.loads.count == 1)
         // Sequence numbers are per sender and reset on restart.
-        #expect(script.hear(2) { $0.load(LoadPart(sequence: 1)) }.loads.map(\.from) == [Script.identity(2)])
+        #expect(script.hear(2) { $0.load(LoadMessage(sequence: 1)) }.loads.map(\.from) == [GossipHarness.identity(2)])
         let restarted = script.hear(1, epoch: 9) { writer in
-            writer.member(Script.record(1, .alive, 0, epoch: 9))
-            writer.load(LoadPart(sequence: 1, report: report([2])))
+            writer.member(GossipHarness.record(1, .alive, 0, epoch: 9))
+            writer.load(LoadMessage(sequence: 1, report: report([2])))
         }
-        #expect(restarted.gone == [Script.identity(1)])
-        #expect(restarted.loads.map(\.from.epoch) == [Script.wallStart + 9])
-        #expect(script.hear(1) { $0.load(LoadPart(sequence: 900, report: report([9]))) }.loads.isEmpty)
+        #expect(restarted.gone == [GossipHarness.identity(1)])
+        #expect(restarted.loads.map(\.from.epoch) == [GossipHarness.wallStart + 9])
+        #expect(script.hear(1) { $0.load(LoadMessage(sequence: 900, report: report([9]))) }.loads.isEmpty)
     }
 
     @Test func a_dead_members_late_load_is_not_reported() {
-        var script = Script.running(2)
+        var script = GossipHarness.running(2)
         script.pass(.seconds(1))
-        script.hear(2) { $0.member(Script.record(1, .dead, 0)) }
-        #expect(script.hear(1) { $0.load(LoadPart(sequence: 8, report: report([5]))) }.loads.isEmpty)
-        script.hear(1) { $0.member(Script.record(1, .alive, 1)) }
-        #expect(script.hear(1) { $0.load(LoadPart(sequence: 9, report: report([5]))) }.loads.count == 1)
+        script.hear(2) { $0.member(GossipHarness.record(1, .dead, 0)) }
+        #expect(script.hear(1) { $0.load(LoadMessage(sequence: 8, report: report([5]))) }.loads.isEmpty)
+        script.hear(1) { $0.member(GossipHarness.record(1, .alive, 1)) }
+        #expect(script.hear(1) { $0.load(LoadMessage(sequence: 9, report: report([5]))) }.loads.count == 1)
     }
 
     @Test func a_strangers_load_is_not_reported_but_it_is_asked_who_it_is() {
-        var script = Script.running(1)
+        var script = GossipHarness.running(1)
         let effects = script.hear(9) { writer in
-            writer.load(LoadPart(sequence: 8, report: report([5])))
+            writer.load(LoadMessage(sequence: 8, report: report([5])))
             writer.pad(to: 200)
         }
         #expect(effects.loads.isEmpty)
@@ -154,10 +154,10 @@ import Testing
     }
 
     @Test func however_many_opinions_are_due_counts_leave_with_each_tick() {
-        var script = Script.running(1)
+        var script = GossipHarness.running(1)
         script.step(
             .opinions(
-                (0..<16_000).map { Opinion(key: BackendKey(rawValue: $0), isUp: true, streak: 3, ageMilliseconds: 9) }
+                (0..<16_000).map { HealthReport(key: BackendKey(rawValue: $0), isUp: true, streak: 3, ageMilliseconds: 9) }
             )
         )
         for tick in 1...5 {
@@ -169,10 +169,10 @@ import Testing
     }
 
     @Test func opinions_ride_along_changed_ones_at_once_all_within_the_refresh_period() {
-        var script = Script.running(1)
-        func opinions(_ down: Int?) -> [Opinion] {
+        var script = GossipHarness.running(1)
+        func opinions(_ down: Int?) -> [HealthReport] {
             (0..<40).map {
-                Opinion(key: .init(rawValue: UInt64($0)), isUp: $0 != down, streak: 2, ageMilliseconds: 100)
+                HealthReport(key: .init(rawValue: UInt64($0)), isUp: $0 != down, streak: 2, ageMilliseconds: 100)
             }
         }
         script.step(.opinions(opinions(nil)))
@@ -196,17 +196,17 @@ import Testing
     }
 
     @Test func opinions_go_without_load_where_none_is_given() {
-        var script = Script.running(1)
+        var script = GossipHarness.running(1)
         script.now += .seconds(2)
-        let opinion = Opinion(key: .init(rawValue: 1), isUp: true, streak: 1, ageMilliseconds: 0)
+        let opinion = HealthReport(key: .init(rawValue: 1), isUp: true, streak: 1, ageMilliseconds: 0)
         let said = script.step(.opinions([opinion])).sent(to: 1)
         #expect(said.compactMap(\.load).first?.opinions == [opinion])
     }
 
     @Test func opinions_that_come_are_reported_with_their_owner() {
-        var script = Script.running(1)
-        let opinion = Opinion(key: .init(rawValue: 1), isUp: true, streak: 1, ageMilliseconds: 40)
-        let effects = script.hear(1) { $0.load(LoadPart(sequence: 1, opinions: [opinion])) }
-        #expect(effects.contains(.opinions(from: Script.identity(1), [opinion])))
+        var script = GossipHarness.running(1)
+        let opinion = HealthReport(key: .init(rawValue: 1), isUp: true, streak: 1, ageMilliseconds: 40)
+        let effects = script.hear(1) { $0.load(LoadMessage(sequence: 1, opinions: [opinion])) }
+        #expect(effects.contains(.opinions(from: GossipHarness.identity(1), [opinion])))
     }
 }

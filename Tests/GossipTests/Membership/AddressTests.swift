@@ -10,7 +10,7 @@ import Testing
     private static func record(_ incarnation: UInt64 = 0, others: [PeerAddress]? = [AddressTests.six].compactMap { $0 })
         -> MemberRecord
     {
-        var record = Script.record(1, .alive, incarnation)
+        var record = GossipHarness.record(1, .alive, incarnation)
         record.others = others
         return record
     }
@@ -22,43 +22,43 @@ import Testing
     }
 
     /// The destinations of this node's load reports.
-    private func loadAddressees(_ script: inout Script) -> [PeerAddress] {
+    private func loadAddressees(_ script: inout GossipHarness) -> [PeerAddress] {
         script.step(.load(LoadReport())).filter { [$0].said.contains { $0.load != nil } }.addressees
     }
 
     @Test func a_node_that_moves_stays_the_same_member_and_tells_all() throws {
-        var script = Script.running(3)
+        var script = GossipHarness.running(3)
         let six = try #require(Self.six)
-        let effects = script.step(.addresses([Script.address(9), six]))
+        let effects = script.step(.addresses([GossipHarness.address(9), six]))
         let record = script.machine.ownRecord
-        #expect(record.identity == Script.own && record.incarnation == 1)
-        #expect(record.address == Script.address(9) && record.others == [six])
+        #expect(record.identity == GossipHarness.own && record.incarnation == 1)
+        #expect(record.address == GossipHarness.address(9) && record.others == [six])
         for index in 1...3 { #expect(effects.sent(to: index) == [.member(record)]) }
-        #expect(effects.views.last?.members.last?.address == Script.address(9))
-        #expect(script.step(.addresses([Script.address(9), six])) == [])
+        #expect(effects.views.last?.members.last?.address == GossipHarness.address(9))
+        #expect(script.step(.addresses([GossipHarness.address(9), six])) == [])
     }
 
     @Test func members_follow_the_record_of_a_member_and_not_the_source_of_its_packets() {
-        var script = Script.running(1)
+        var script = GossipHarness.running(1)
         for place in [7, 8, 7] {
-            script.hear(1, from: Script.address(place)) {
-                $0.ping(Ping(sequence: 5, target: Script.ownTarget))
-                $0.member(Script.record(1))
+            script.hear(1, from: GossipHarness.address(place)) {
+                $0.ping(Ping(sequence: 5, target: GossipHarness.ownTarget))
+                $0.member(GossipHarness.record(1))
             }
-            #expect(loadAddressees(&script) == [Script.address(1)])
+            #expect(loadAddressees(&script) == [GossipHarness.address(1)])
         }
-        var record = Script.record(1, .alive, 1)
-        record.address = Script.address(8)
-        script.hear(1, from: Script.address(7)) { $0.member(record) }
-        #expect(loadAddressees(&script) == [Script.address(8)])
+        var record = GossipHarness.record(1, .alive, 1)
+        record.address = GossipHarness.address(8)
+        script.hear(1, from: GossipHarness.address(7)) { $0.member(record) }
+        #expect(loadAddressees(&script) == [GossipHarness.address(8)])
         #expect(script.done.gone.isEmpty)
     }
 
     @Test func a_moved_node_is_found_by_all_though_nobody_hears_its_first_words() throws {
-        var network = MiniNetwork(seed: 5)
+        var network = GossipTestNetwork(seed: 5)
         for index in 0..<4 { network.add("n\(index)", seeds: [0]) }
         #expect(network.run(atMost: .seconds(5)) { $0.isWhole } != nil)
-        let place = MiniNetwork.address(20)
+        let place = GossipTestNetwork.address(20)
         network.move(3, to: [place])
         network.isUDPBlocked = { $0 == 3 || $1 == 3 }
         network.deliver(.addresses([place]), to: 3)
@@ -77,16 +77,16 @@ import Testing
         versions: IPVersions
     ) throws {
         let six = try #require(Self.six)
-        var script = Script.running(0, settings: Self.settings(versions))
+        var script = GossipHarness.running(0, settings: Self.settings(versions))
         script.hear(1) { $0.member(Self.record()) }
-        #expect(loadAddressees(&script) == [versions == .v6 ? six : Script.address(1)])
+        #expect(loadAddressees(&script) == [versions == .v6 ? six : GossipHarness.address(1)])
         let member = script.done.views.last?.members.first
-        #expect(member?.address == Script.address(1) && member?.otherAddresses == [six])
+        #expect(member?.address == GossipHarness.address(1) && member?.otherAddresses == [six])
     }
 
     @Test func a_member_that_does_not_answer_at_one_address_is_reached_at_the_other() throws {
         let six = try #require(Self.six)
-        var script = Script.running(0)
+        var script = GossipHarness.running(0)
         script.hear(1) { $0.member(Self.record()) }
         let ping = script.pass(.seconds(2)) { [$0].sent(to: six).contains { $0.ping != nil } }.sent(to: six).last?.ping
         let sequence = try #require(ping).sequence
@@ -96,20 +96,20 @@ import Testing
         script.hear(1, from: six) { $0.member(Self.record(1)) }
         #expect(loadAddressees(&script) == [six])
         script.hear(1) { $0.member(Self.record(2, others: [])) }
-        #expect(loadAddressees(&script) == [Script.address(1)])
+        #expect(loadAddressees(&script) == [GossipHarness.address(1)])
     }
 
     @Test func where_the_kernel_has_no_way_the_other_address_is_used_at_once() throws {
         let six = try #require(Self.six)
-        var script = Script.running(1)
+        var script = GossipHarness.running(1)
         script.hear(1) { $0.member(Self.record(1)) }
-        script.step(.sendFailed(to: Script.address(1)))
+        script.step(.sendFailed(to: GossipHarness.address(1)))
         #expect(loadAddressees(&script) == [six])
     }
 
     @Test func what_members_of_earlier_releases_leave_out_is_filled_in_and_not_lost() throws {
         let six = try #require(Self.six)
-        var script = Script.running(2)
+        var script = GossipHarness.running(2)
         func others() -> [PeerAddress]? {
             script.machine.table.slot(of: "m1").map { script.machine.table.entries[$0].others }
         }
@@ -135,7 +135,7 @@ import Testing
         for size in known.count + 1..<whole.count {
             var cut = Array(whole[..<size])
             cut[2] = UInt8(size - 3)
-            #expect(Said.all(cut) == [.unreadable(MessageKind.member.rawValue)])
+            #expect(DecodedGossipMessage.all(cut) == [.unreadable(MessageKind.member.rawValue)])
         }
     }
 }

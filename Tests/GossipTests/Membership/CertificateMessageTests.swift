@@ -5,10 +5,10 @@ import Testing
 /// Certificate sharing messages, which older releases must not receive.
 @Suite struct CertificateMessageTests {
     /// A running node whose peers have announced these protocol numbers.
-    private func running(understanding numbers: UInt8...) -> Script {
-        var script = Script.running(numbers.count)
+    private func running(understanding numbers: UInt8...) -> GossipHarness {
+        var script = GossipHarness.running(numbers.count)
         for (index, number) in numbers.enumerated() {
-            script.hear(index + 1) { $0.load(LoadPart(protocolNumber: number, sequence: 1)) }
+            script.hear(index + 1) { $0.load(LoadMessage(protocolNumber: number, sequence: 1)) }
         }
         script.done = []
         return script
@@ -19,16 +19,16 @@ import Testing
         var told: Set<PeerAddress> = []
         for effect in script.step(.certificates(digest: 77)) {
             guard case .send(let payload, let address) = effect else { continue }
-            if Said.all(payload).contains(.certificateDigest(77)) { told.insert(address) }
+            if DecodedGossipMessage.all(payload).contains(.certificateDigest(77)) { told.insert(address) }
         }
-        #expect(told == [Script.address(1), Script.address(3)])
+        #expect(told == [GossipHarness.address(1), GossipHarness.address(3)])
     }
 
     @Test func whoever_missed_it_hears_of_it_with_the_next_digests() {
         var script = running(understanding: 6)
         script.step(.certificates(digest: 77))
-        let sent = script.pass(.seconds(3)).compactMap { effect -> [Said]? in
-            if case .send(let payload, _) = effect { Said.all(payload) } else { nil }
+        let sent = script.pass(.seconds(3)).compactMap { effect -> [DecodedGossipMessage]? in
+            if case .send(let payload, _) = effect { DecodedGossipMessage.all(payload) } else { nil }
         }
         #expect(
             sent.contains {
@@ -42,8 +42,8 @@ import Testing
         let payload: [UInt8] = [
             PayloadFormat.version, MessageKind.certificateDigest.rawValue, 8, 1, 0, 0, 0, 0, 0, 0, 0,
         ]
-        let effects = script.step(.packet(payload: payload, sender: Script.identity(1), source: Script.address(1)))
-        #expect(effects.contains(.certificateDigest(1, of: Script.identity(1))))
+        let effects = script.step(.packet(payload: payload, sender: GossipHarness.identity(1), source: GossipHarness.address(1)))
+        #expect(effects.contains(.certificateDigest(1, of: GossipHarness.identity(1))))
     }
 
     @Test func a_question_goes_to_its_member_and_the_answer_comes_back() throws {
@@ -54,19 +54,19 @@ import Testing
                 if case .exchange = $0 { true } else { false }
             })
         else { throw Missing() }
-        #expect(address == Script.address(1))
-        #expect(Said.all(request).contains(.certificates([1, 2, 3], isAnswer: false)))
+        #expect(address == GossipHarness.address(1))
+        #expect(DecodedGossipMessage.all(request).contains(.certificates([1, 2, 3], isAnswer: false)))
         // The member responds with the bytes that its node supplies.
         var other = running(understanding: 6)
         let (answer, _) = other.machine.answer(
-            now: GossipMoment(monotonic: other.now, wallMilliseconds: Script.wallStart),
+            now: GossipTime(monotonic: other.now, wallMilliseconds: GossipHarness.wallStart),
             request: request,
-            sender: Script.identity(1),
+            sender: GossipHarness.identity(1),
             certificates: { $0 + [4] }
         )
         let bytes = try #require(answer)
-        #expect(Said.all(bytes).contains(.certificates([1, 2, 3, 4], isAnswer: true)))
-        let end = script.step(.exchangeEnded(id: id, answer: bytes, sender: Script.identity(1)))
+        #expect(DecodedGossipMessage.all(bytes).contains(.certificates([1, 2, 3, 4], isAnswer: true)))
+        let end = script.step(.exchangeEnded(id: id, answer: bytes, sender: GossipHarness.identity(1)))
         #expect(end.contains(.certificates([1, 2, 3, 4], of: "m1")))
     }
 

@@ -2,10 +2,10 @@ import Testing
 
 @testable import Gossip
 
-@Suite struct FactsTests {
+@Suite struct MemberMetadataTests {
     @Test func new_facts_are_told_to_all_with_a_higher_counter() {
-        var script = Script.running(3)
-        let facts = NodeFacts(host: "h", zone: "z", isReady: true)
+        var script = GossipHarness.running(3)
+        let facts = MemberMetadata(host: "h", zone: "z", isReady: true)
         let effects = script.step(.facts(facts))
         let record = script.machine.ownRecord
         #expect(record.facts == facts && record.incarnation == 1)
@@ -15,9 +15,9 @@ import Testing
     }
 
     @Test func facts_of_others_come_with_their_records_even_for_suspects() {
-        var script = Script.running(2)
+        var script = GossipHarness.running(2)
         script.pass(.milliseconds(501))
-        var record = Script.record(1, .suspect, 2, accuser: 2)
+        var record = GossipHarness.record(1, .suspect, 2, accuser: 2)
         record.facts.isDraining = true
         script.hear(2) { $0.member(record) }
         let member = script.done.views.last?.members.first
@@ -27,10 +27,10 @@ import Testing
     @Test func a_link_local_source_keeps_its_interface() throws {
         var bytes = [UInt8](repeating: 0, count: 16)
         (bytes[0], bytes[1], bytes[15]) = (0xFE, 0x80, 1)
-        var record = Script.record(1)
+        var record = GossipHarness.record(1)
         record.address = try #require(PeerAddress(bytes: bytes, port: 7_946))
         let source = try #require(PeerAddress(bytes: bytes, port: 7_946, scope: 3))
-        var script = Script.running(0)
+        var script = GossipHarness.running(0)
         script.hear(1, from: source) { $0.member(record) }
         #expect(script.done.views.last?.members.first?.address.scope == 3)
     }

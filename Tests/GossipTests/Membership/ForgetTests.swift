@@ -9,50 +9,50 @@ import Testing
     private static let age: UInt64 = 24 * 3_600 - 60
 
     private func record(_ state: MemberState, _ incarnation: UInt64, epoch: UInt64 = 0) -> MemberRecord {
-        var record = Script.record(2, state, incarnation, epoch: epoch)
+        var record = GossipHarness.record(2, state, incarnation, epoch: epoch)
         record.ageSeconds = Self.age
         return record
     }
 
-    private func names(_ script: Script) -> [String]? { script.done.views.last?.members.map(\.identity.name) }
+    private func names(_ script: GossipHarness) -> [String]? { script.done.views.last?.members.map(\.identity.name) }
 
     @Test func a_dead_member_is_said_to_have_left_long_ago_in_the_life_that_others_know() {
-        var script = Script.running(3)
+        var script = GossipHarness.running(3)
         script.pass(.seconds(1))
-        script.hear(1) { $0.member(Script.record(2, .dead, 4, accuser: 1)) }
+        script.hear(1) { $0.member(GossipHarness.record(2, .dead, 4, accuser: 1)) }
         let effects = script.step(.forget("m2"))
         for index in 1...3 where index != 2 { #expect(effects.sent(to: index) == [.member(record(.left, 4))]) }
         #expect(names(script) == ["m1", "m3", "own"])
     }
 
     @Test func a_member_that_left_gets_a_later_life_since_nothing_more_is_heard_of_the_same() {
-        var script = Script.running(3)
-        script.hear(1) { $0.member(Script.record(2, .left, 4)) }
+        var script = GossipHarness.running(3)
+        script.hear(1) { $0.member(GossipHarness.record(2, .left, 4)) }
         let effects = script.step(.forget("m2"))
         #expect(effects.sent(to: 1) == [.member(record(.left, 0, epoch: 1))])
         #expect(names(script) == ["m1", "m3", "own"])
     }
 
     @Test func the_living_the_node_itself_and_strangers_stay_as_they_are() {
-        var script = Script.running(2)
+        var script = GossipHarness.running(2)
         script.pass(.seconds(1))
-        script.hear(1) { $0.member(Script.record(2, .suspect, 0, accuser: 1)) }
+        script.hear(1) { $0.member(GossipHarness.record(2, .suspect, 0, accuser: 1)) }
         for name in ["m1", "m2", "own", "nobody"] { #expect(script.step(.forget(name)) == []) }
         #expect(script.state(1) == .alive && script.state(2) == .suspect)
     }
 
     @Test(arguments: [MemberState.dead, .left]) func whoever_hears_of_it_shows_the_member_no_more(state: MemberState) {
-        var script = Script.running(2)
+        var script = GossipHarness.running(2)
         script.pass(.seconds(1))
-        script.hear(1) { $0.member(Script.record(2, state, 4)) }
+        script.hear(1) { $0.member(GossipHarness.record(2, state, 4)) }
         #expect(names(script) == ["m1", "m2", "own"])
         script.hear(1) { $0.member(state == .dead ? record(.left, 4) : record(.left, 0, epoch: 1)) }
         #expect(names(script) == ["m1", "own"])
         // Late packets and transfers change nothing.
-        script.hear(1) { $0.member(Script.record(2, state, 4)) }
+        script.hear(1) { $0.member(GossipHarness.record(2, state, 4)) }
         _ = script.ask(1) { writer in
             writer.flags(.stateRequest, 1)
-            writer.member(Script.record(2, state, 4))
+            writer.member(GossipHarness.record(2, state, 4))
         }
         #expect(names(script) == ["m1", "own"])
         script.done = []
@@ -60,12 +60,12 @@ import Testing
         #expect(script.machine.table.slot(of: "m2") == nil)
         #expect(
             !script.done.sent(to: 2).contains { $0.ping != nil }
-                && !script.done.exchanges.contains { $0.to == Script.address(2) }
+                && !script.done.exchanges.contains { $0.to == GossipHarness.address(2) }
         )
     }
 
     @Test func who_has_forgotten_a_member_does_not_hear_of_it_from_who_has_not() {
-        var script = Script.running(1)
+        var script = GossipHarness.running(1)
         for age in [86_390, 86_399] as [UInt64] {
             var late = record(.left, 4)
             late.ageSeconds = age
@@ -77,7 +77,7 @@ import Testing
     }
 
     @Test func a_member_that_lives_here_is_told_that_others_are_to_forget_it_and_stays() {
-        var script = Script.running(2)
+        var script = GossipHarness.running(2)
         let effects = script.hear(1) { $0.member(record(.left, 0)) }
         #expect(script.state(2) == .alive)
         #expect(effects.sent(to: 2) == [.member(record(.left, 0))])
@@ -86,7 +86,7 @@ import Testing
 
     @Test func all_nodes_forget_it_and_it_stays_forgotten() throws {
         for seed in 1...4 {
-            var network = MiniNetwork(seed: UInt64(seed))
+            var network = GossipTestNetwork(seed: UInt64(seed))
             network.loss = 0.1
             for index in 0..<7 { network.add("n\(index)", seeds: [0, 1]) }
             try #require(network.run(atMost: .seconds(10)) { $0.isWhole } != nil)
@@ -95,9 +95,9 @@ import Testing
             network.run(for: .milliseconds(50))
             network.nodes[6].isUp = false
             let isShown = { (name: String) in
-                { (network: MiniNetwork) in network.up.contains { network.state(of: name, at: $0) != nil } }
+                { (network: GossipTestNetwork) in network.up.contains { network.state(of: name, at: $0) != nil } }
             }
-            let isKnown = { (network: MiniNetwork) in
+            let isKnown = { (network: GossipTestNetwork) in
                 network.up.allSatisfy { index in
                     network.state(of: "n5", at: index) == .dead && network.state(of: "n6", at: index) == .left
                 }
@@ -122,7 +122,7 @@ import Testing
 
     @Test func a_member_that_lives_beyond_a_split_is_back_when_it_heals() throws {
         for seed in 1...4 {
-            var network = MiniNetwork(seed: UInt64(seed))
+            var network = GossipTestNetwork(seed: UInt64(seed))
             for index in 0..<6 { network.add("n\(index)", seeds: [0, 1]) }
             try #require(network.run(atMost: .seconds(10)) { $0.isWhole } != nil)
             network.isUDPBlocked = { ($0 < 2) != ($1 < 2) }
@@ -143,7 +143,7 @@ import Testing
     }
 
     @Test func a_member_that_begins_again_is_back_at_once() throws {
-        var network = MiniNetwork(seed: 3)
+        var network = GossipTestNetwork(seed: 3)
         for index in 0..<5 { network.add("n\(index)", seeds: [0, 1]) }
         try #require(network.run(atMost: .seconds(10)) { $0.isWhole } != nil)
         network.deliver(.leave, to: 4)

@@ -5,15 +5,15 @@ import Testing
 
 @Suite struct LinkTests {
     /// Three nodes that know one another.
-    private func network() -> MiniNetwork {
-        var network = MiniNetwork(seed: 11)
+    private func network() -> GossipTestNetwork {
+        var network = GossipTestNetwork(seed: 11)
         for index in 0..<3 { network.add("n\(index)", seeds: [0]) }
         network.run(for: .seconds(2))
         return network
     }
 
     /// The link events that a node logged.
-    private func notes(_ network: MiniNetwork, of index: Int) -> [GossipNote] {
+    private func notes(_ network: GossipTestNetwork, of index: Int) -> [GossipLogEvent] {
         network.nodes[index].notes.filter {
             switch $0 {
             case .blocked, .unblocked, .closed: true
@@ -99,25 +99,25 @@ import Testing
     @Test func members_of_other_ip_versions_are_named_once() throws {
         var settings = GossipSettings()
         settings.versions = .v4
-        var script = Script.running(0, settings: settings)
-        var record = Script.record(1)
+        var script = GossipHarness.running(0, settings: settings)
+        var record = GossipHarness.record(1)
         record.address = try #require(PeerAddress(bytes: [0xFD] + [UInt8](repeating: 1, count: 15), port: 7_946))
         for _ in 0..<30 {
             script.hear(1) { $0.member(record) }
             script.pass(.seconds(1))
         }
-        let fault = GossipNote.blocked(.otherVersion, with: Script.identity(1), isEverywhere: false)
+        let fault = GossipLogEvent.blocked(.otherVersion, with: GossipHarness.identity(1), isEverywhere: false)
         #expect(script.done.notes.count { $0 == fault } == 1)
     }
 
     @Test func only_a_member_is_believed_that_a_port_is_closed() {
-        var script = Script.running(1)
+        var script = GossipHarness.running(1)
         var record = script.machine.ownRecord
         record.isClosed = true
         script.hear(5) { $0.member(record) }
         #expect(script.done.notes == [])
         for _ in 0..<3 { script.hear(1) { $0.member(record) } }
-        #expect(script.done.notes == [.closed(to: Script.identity(1))])
+        #expect(script.done.notes == [.closed(to: GossipHarness.identity(1))])
         #expect(script.machine.ownRecord.incarnation == 0)
     }
 }

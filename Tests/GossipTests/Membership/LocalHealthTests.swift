@@ -17,14 +17,14 @@ import Testing
     }
 
     @Test func sends_that_fail_raise_it_at_a_bounded_rate() {
-        var script = Script.running(3)
-        for _ in 0..<100 { script.step(.sendFailed(to: Script.address(1))) }
+        var script = GossipHarness.running(3)
+        for _ in 0..<100 { script.step(.sendFailed(to: GossipHarness.address(1))) }
         #expect(script.machine.localHealth.multiplier == 3)
     }
 
     @Test func missing_nacks_raise_it_and_nacks_that_come_do_not() throws {
         for isNacked in [true, false] {
-            var script = Script.running(5)
+            var script = GossipHarness.running(5)
             var isSuspect = false
             for _ in 0..<200 where !isSuspect {
                 let effects = script.pass(.milliseconds(20))
@@ -49,8 +49,8 @@ import Testing
     }
 
     @Test func a_sick_node_probes_less_often_and_waits_longer() {
-        var healthy = Script.running(4)
-        var sick = Script.running(4)
+        var healthy = GossipHarness.running(4)
+        var sick = GossipHarness.running(4)
         sick.machine.localHealth.fail(7)
         for script in [0, 1] {
             for _ in 0..<500 {
@@ -72,7 +72,7 @@ import Testing
     }
 
     @Test func a_node_that_hears_everybody_is_well_again_soon() {
-        var script = Script.running(3)
+        var script = GossipHarness.running(3)
         script.machine.localHealth.fail(7)
         #expect(script.machine.localHealth.multiplier == 8)
         for _ in 0..<85 {
@@ -84,7 +84,7 @@ import Testing
     }
 
     @Test func the_wait_follows_the_round_trips_within_its_range() {
-        var trips = RoundTrips(range: .milliseconds(50) ... .milliseconds(200))
+        var trips = RTTEstimator(range: .milliseconds(50) ... .milliseconds(200))
         #expect(trips.timeout() == .milliseconds(200))
         for _ in 0..<50 { trips.record(.milliseconds(2)) }
         #expect(trips.timeout() == .milliseconds(50))

@@ -4,12 +4,12 @@ import Testing
 @testable import Gossip
 
 /// A stalled process must not suspect its peers.
-@Suite struct PauseTests {
+@Suite struct ProcessStallTests {
     @Test func after_a_pause_everybody_gets_a_fresh_chance() {
-        var script = Script.running(8)
-        for index in 1...8 { script.hear(index) { $0.load(LoadPart(sequence: 1)) } }
+        var script = GossipHarness.running(8)
+        for index in 1...8 { script.hear(index) { $0.load(LoadMessage(sequence: 1)) } }
         script.pass(.milliseconds(800))
-        for index in 2...6 { script.hear(index) { $0.member(Script.record(1, .suspect, 0, accuser: index)) } }
+        for index in 2...6 { script.hear(index) { $0.member(GossipHarness.record(1, .suspect, 0, accuser: index)) } }
         #expect(!script.machine.probes.isEmpty)
         script.now += .seconds(5)
         script.done = []
@@ -18,12 +18,12 @@ import Testing
         #expect(script.state(1) == .suspect)
         #expect(script.done.notes == [])
         #expect(script.machine.localHealth.multiplier > 1)
-        script.hear(1) { $0.member(Script.record(1, .alive, 1)) }
+        script.hear(1) { $0.member(GossipHarness.record(1, .alive, 1)) }
         #expect(script.state(1) == .alive)
     }
 
     @Test func a_late_wake_up_is_made_up_for() throws {
-        var script = Script.running(3)
+        var script = GossipHarness.running(3)
         script.pass(.seconds(2), until: ProbeTests.isSend)
         let probe = try #require(script.machine.probes.first)
         let wake = try #require(script.wake)
@@ -35,7 +35,7 @@ import Testing
     }
 
     @Test func an_answer_that_waits_to_be_read_after_a_late_wake_up_counts() throws {
-        var script = Script.running(1)
+        var script = GossipHarness.running(1)
         script.pass(.seconds(2), until: ProbeTests.isSend)
         let probe = try #require(script.machine.probes.first)
         script.pass(probe.deadline - script.now - .nanoseconds(1))
@@ -51,7 +51,7 @@ import Testing
 
     @Test(arguments: [1_200, 3_000, 5_000, 20_000]) func a_paused_node_accuses_nobody(milliseconds: Int) {
         for seed in 1...4 {
-            var network = MiniNetwork(seed: UInt64(seed))
+            var network = GossipTestNetwork(seed: UInt64(seed))
             network.loss = 0.05
             for index in 0..<6 { network.add("n\(index)", seeds: [0, 1]) }
             network.run(for: .seconds(5))

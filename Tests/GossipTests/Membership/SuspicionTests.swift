@@ -8,15 +8,15 @@ import Testing
 
     /// The time from an accusation until the suspect is declared dead, with this many immediate confirmations.
     private func timeToDeath(_ confirmations: Int, of count: Int = 8) -> Duration? {
-        var script = Script.running(count)
-        for index in 2...count { script.hear(index) { $0.load(LoadPart(sequence: 1)) } }
+        var script = GossipHarness.running(count)
+        for index in 2...count { script.hear(index) { $0.load(LoadMessage(sequence: 1)) } }
         script.pass(.milliseconds(501))
         for index in 2...2 + confirmations {
-            script.hear(index) { $0.member(Script.record(1, .suspect, 0, accuser: index)) }
+            script.hear(index) { $0.member(GossipHarness.record(1, .suspect, 0, accuser: index)) }
         }
         let start = script.now
         for _ in 0..<800 {
-            for index in 2...count { script.hear(index) { $0.load(LoadPart(sequence: 1)) } }
+            for index in 2...count { script.hear(index) { $0.load(LoadMessage(sequence: 1)) } }
             // Exclude this node's own probe results.
             script.machine.probes = []
             script.pass(.milliseconds(10))
@@ -46,38 +46,38 @@ import Testing
     }
 
     @Test func the_same_accuser_twice_is_one_accusation() {
-        var script = Script.running(8)
+        var script = GossipHarness.running(8)
         script.pass(.milliseconds(501))
-        for _ in 0..<5 { script.hear(2) { $0.member(Script.record(1, .suspect, 0, accuser: 2)) } }
+        for _ in 0..<5 { script.hear(2) { $0.member(GossipHarness.record(1, .suspect, 0, accuser: 2)) } }
         #expect(script.machine.suspicions.first?.accusers.count == 1)
-        script.hear(3) { $0.member(Script.record(1, .suspect, 0, accuser: 3)) }
+        script.hear(3) { $0.member(GossipHarness.record(1, .suspect, 0, accuser: 3)) }
         #expect(script.machine.suspicions.first?.accusers.count == 2)
     }
 
     @Test func an_accusation_is_passed_on_with_its_accuser_until_there_are_enough() {
-        var script = Script.running(9)
+        var script = GossipHarness.running(9)
         script.pass(.milliseconds(501))
-        for index in 2...9 { script.hear(index) { $0.member(Script.record(1, .suspect, 0, accuser: index)) } }
+        for index in 2...9 { script.hear(index) { $0.member(GossipHarness.record(1, .suspect, 0, accuser: index)) } }
         script.done = []
         script.pass(.milliseconds(400))
         let accusers = Set(script.done.said.compactMap(\.member).filter { $0.state == .suspect }.map(\.accuser))
-        #expect(accusers == Set((2...5).map { Mixing.hash("m\($0)") }))
+        #expect(accusers == Set((2...5).map { HashMixer.hash("m\($0)") }))
     }
 
     @Test func an_accusation_of_somebody_who_was_just_heard_is_not_believed_but_told_him() {
-        var script = Script.running(3)
-        let effects = script.hear(2) { $0.member(Script.record(1, .suspect, 0, accuser: 2)) }
+        var script = GossipHarness.running(3)
+        let effects = script.hear(2) { $0.member(GossipHarness.record(1, .suspect, 0, accuser: 2)) }
         #expect(script.state(1) == .alive)
-        #expect(effects.sent(to: 1) == [.member(Script.record(1, .suspect, 0, accuser: 2))])
+        #expect(effects.sent(to: 1) == [.member(GossipHarness.record(1, .suspect, 0, accuser: 2))])
     }
 
     @Test func a_suspect_that_is_heard_again_is_not_given_up() {
-        var script = Script.running(8)
+        var script = GossipHarness.running(8)
         script.pass(.milliseconds(501))
-        for index in 2...6 { script.hear(index) { $0.member(Script.record(1, .suspect, 0, accuser: index)) } }
+        for index in 2...6 { script.hear(index) { $0.member(GossipHarness.record(1, .suspect, 0, accuser: index)) } }
         #expect(script.state(1) == .suspect)
         for _ in 0..<30 {
-            script.hear(1) { $0.load(LoadPart(sequence: 1)) }
+            script.hear(1) { $0.load(LoadMessage(sequence: 1)) }
             script.pass(.milliseconds(100))
         }
         #expect(script.state(1) == .alive)
@@ -85,24 +85,24 @@ import Testing
     }
 
     @Test func who_objects_is_cleared_everywhere() {
-        var script = Script.running(3)
+        var script = GossipHarness.running(3)
         script.pass(.milliseconds(501))
-        script.hear(2) { $0.member(Script.record(1, .suspect, 4, accuser: 2)) }
+        script.hear(2) { $0.member(GossipHarness.record(1, .suspect, 4, accuser: 2)) }
         script.done = []
-        script.hear(1) { $0.member(Script.record(1, .alive, 5)) }
+        script.hear(1) { $0.member(GossipHarness.record(1, .alive, 5)) }
         script.pass(.milliseconds(300))
         #expect(script.state(1) == .alive)
-        #expect(script.done.said.compactMap(\.member).contains(Script.record(1, .alive, 5)))
+        #expect(script.done.said.compactMap(\.member).contains(GossipHarness.record(1, .alive, 5)))
         #expect(!script.done.said.compactMap(\.member).contains { $0.state == .suspect })
     }
 
     @Test(arguments: [MemberState.suspect, .dead, .left], [UInt64(0), 7])
     func this_node_objects_to_any_accusation_with_a_higher_counter(state: MemberState, incarnation: UInt64) {
-        var script = Script.running(3)
+        var script = GossipHarness.running(3)
         var own = script.machine.ownRecord
         own.state = state
         own.incarnation = incarnation
-        own.accuser = Mixing.hash("m2")
+        own.accuser = HashMixer.hash("m2")
         let accusation = own
         let effects = script.hear(2) { $0.member(accusation) }
         var objection = script.machine.ownRecord
@@ -117,26 +117,26 @@ import Testing
     }
 
     @Test func no_accusation_can_be_beyond_objection() {
-        var script = Script.running(1)
+        var script = GossipHarness.running(1)
         var accusation = script.machine.ownRecord
         accusation.state = .dead
         accusation.incarnation = PayloadFormat.accusedIncarnationMax
         script.hear(1) { $0.member(accusation) }
         let own = script.machine.ownRecord
         #expect(own.incarnation == PayloadFormat.accusedIncarnationMax + 1)
-        #expect(Said.all(.payload { $0.member(own) }) == [.member(own)])
+        #expect(DecodedGossipMessage.all(.payload { $0.member(own) }) == [.member(own)])
         accusation.incarnation += 1
-        #expect(Said.all(.payload { $0.member(accusation) }) == [.unreadable(MessageKind.member.rawValue)])
+        #expect(DecodedGossipMessage.all(.payload { $0.member(accusation) }) == [.unreadable(MessageKind.member.rawValue)])
     }
 
     @Test func the_dead_are_remembered_for_a_while_and_then_forgotten() {
         var settings = GossipSettings()
         settings.deadMemory = .seconds(30)
-        var script = Script.running(2, settings: settings)
+        var script = GossipHarness.running(2, settings: settings)
         script.pass(.seconds(1))
-        script.hear(2) { $0.member(Script.record(1, .left, 1)) }
+        script.hear(2) { $0.member(GossipHarness.record(1, .left, 1)) }
         for _ in 0..<25 {
-            script.hear(2) { $0.load(LoadPart(sequence: 1)) }
+            script.hear(2) { $0.load(LoadMessage(sequence: 1)) }
             script.pass(.seconds(1))
         }
         #expect(script.state(1) == .left)
@@ -144,7 +144,7 @@ import Testing
         #expect(script.state(1) == nil)
         #expect(script.done.views.last?.members.contains { $0.identity.name == "m1" } == false)
         // Stale records from peers do not bring the member back.
-        var record = Script.record(1, .left, 1)
+        var record = GossipHarness.record(1, .left, 1)
         record.ageSeconds = 31
         script.hear(2) { $0.member(record) }
         #expect(script.state(1) == nil)

@@ -2,26 +2,26 @@ import Testing
 
 @testable import Gossip
 
-@Suite struct NewsTests {
+@Suite struct GossipUpdateQueueTests {
     private func message(_ sequence: UInt64) -> [UInt8] {
         GossipMachine.encoded { $0.answer(.ack, sequence: sequence) }
     }
 
-    private func fill(_ queue: inout NewsQueue, limit: Int = 4, room: Int = 1_100) -> [UInt64] {
+    private func fill(_ queue: inout GossipUpdateQueue, limit: Int = 4, room: Int = 1_100) -> [UInt64] {
         var writer = PayloadWriter(limit: room)
         queue.fill(&writer, limit: limit)
-        return Said.all(writer.bytes).compactMap(\.ack)
+        return DecodedGossipMessage.all(writer.bytes).compactMap(\.ack)
     }
 
     @Test func a_piece_is_sent_so_often_and_no_more() {
-        var queue = NewsQueue()
+        var queue = GossipUpdateQueue()
         queue.add(message(1), priority: .membership, subject: 1)
         for _ in 0..<4 { #expect(fill(&queue) == [1]) }
         #expect(queue.isEmpty)
     }
 
     @Test func newer_news_on_a_subject_replaces_older_and_counts_anew() {
-        var queue = NewsQueue()
+        var queue = GossipUpdateQueue()
         queue.add(message(1), priority: .membership, subject: 1)
         _ = fill(&queue)
         queue.add(message(2), priority: .membership, subject: 1)
@@ -30,7 +30,7 @@ import Testing
     }
 
     @Test func accusations_stand_side_by_side_until_something_else_is_said() {
-        var queue = NewsQueue()
+        var queue = GossipUpdateQueue()
         queue.add(message(1), priority: .membership, subject: 1)
         queue.add(message(2), priority: .membership, subject: 1, variant: 7)
         queue.add(message(3), priority: .membership, subject: 1, variant: 8)
@@ -40,7 +40,7 @@ import Testing
     }
 
     @Test func who_lives_comes_before_decisions_and_what_was_told_least_comes_first() {
-        var queue = NewsQueue()
+        var queue = GossipUpdateQueue()
         queue.add(message(1), priority: .decision, subject: 1)
         queue.add(message(2), priority: .membership, subject: 1)
         queue.add(message(3), priority: .membership, subject: 2)
@@ -53,7 +53,7 @@ import Testing
     }
 
     @Test func the_queue_is_bounded_and_lets_go_of_the_least_important() {
-        var queue = NewsQueue()
+        var queue = GossipUpdateQueue()
         for index in 0..<600 { queue.add(message(7), priority: .membership, subject: UInt64(index)) }
         for index in 0..<600 { queue.add(message(8), priority: .decision, subject: UInt64(index)) }
         #expect(queue.count == 512)
@@ -64,21 +64,21 @@ import Testing
 
     @Test(arguments: [(1, 4), (9, 8), (98, 8), (99, 12), (500, 12)])
     func the_limit_is_four_times_the_logarithm(others: Int, limit: Int) {
-        let script = Script.running(others)
+        let script = GossipHarness.running(others)
         #expect(script.machine.newsLimit == limit)
         #expect(Logarithm.decimalCeiling(1) == 0 && Logarithm.decimalCeiling(11) == 2)
     }
 
     @Test func news_goes_to_a_few_random_members_each_round_until_it_is_told() {
-        var script = Script.running(20)
+        var script = GossipHarness.running(20)
         script.pass(.seconds(1))
-        script.hear(1) { $0.member(Script.record(2, .left, 1)) }
+        script.hear(1) { $0.member(GossipHarness.record(2, .left, 1)) }
         script.done = []
         script.pass(.milliseconds(90))
-        let word = Said.member(Script.record(2, .left, 1))
+        let word = DecodedGossipMessage.member(GossipHarness.record(2, .left, 1))
         var targets: Set<PeerAddress> = []
         for _ in 0..<20 {
-            for case .send(let payload, let address) in script.done where Said.all(payload).contains(word) {
+            for case .send(let payload, let address) in script.done where DecodedGossipMessage.all(payload).contains(word) {
                 targets.insert(address)
             }
             script.pass(.milliseconds(100))

@@ -4,23 +4,23 @@ import Testing
 @testable import Gossip
 
 /// Connectivity surveys between members.
-@Suite struct PathTests {
+@Suite struct ConnectivitySurveyTests {
     /// Runs a survey from one node and returns its result and duration.
     private func survey(
-        _ network: inout MiniNetwork,
+        _ network: inout GossipTestNetwork,
         at index: Int = 0,
         atMost limit: Duration = .seconds(16)
-    ) throws -> (findings: PathFindings, time: Duration) {
+    ) throws -> (findings: ConnectivitySurveyResult, time: Duration) {
         network.nodes[index].findings = []
         network.deliver(.surveyPaths, to: index)
         let time = network.run(atMost: limit) { !$0.nodes[index].findings.isEmpty }
         return (try #require(network.nodes[index].findings.first), try #require(time))
     }
 
-    private func cluster(_ count: Int, seed: UInt64 = 5) throws -> MiniNetwork {
-        var network = MiniNetwork(seed: seed)
+    private func cluster(_ count: Int, seed: UInt64 = 5) throws -> GossipTestNetwork {
+        var network = GossipTestNetwork(seed: seed)
         for index in 0..<count { network.add("n\(index)", seeds: [0]) }
-        let isKnown = { (network: MiniNetwork) in
+        let isKnown = { (network: GossipTestNetwork) in
             network.isWhole && network.nodes.allSatisfy { $0.view?.commonProtocol == GossipProtocol.own }
         }
         try #require(network.run(atMost: .seconds(20), until: isKnown) != nil)
@@ -95,8 +95,8 @@ import Testing
     }
 
     @Test func an_earlier_release_is_not_asked() throws {
-        var script = Script.running(1)
-        script.hear(1) { $0.load(LoadPart(protocolNumber: 2, sequence: 1)) }
+        var script = GossipHarness.running(1)
+        script.hear(1) { $0.load(LoadMessage(protocolNumber: 2, sequence: 1)) }
         script.step(.surveyPaths)
         let effects = script.pass(.seconds(1))
         #expect(
@@ -114,19 +114,19 @@ import Testing
     }
 
     @Test func a_check_is_done_once_for_each_question_and_shared_while_it_lasts() throws {
-        var script = Script.running(3)
-        func ask(_ survey: UInt64) throws -> PathAnswer {
-            let names = [1, 2].map { Script.target($0).nameHash } + [77]
-            let said = script.ask(3) { $0.pathRequest(PathRequest(survey: survey, names: names)) }.answer
+        var script = GossipHarness.running(3)
+        func ask(_ survey: UInt64) throws -> ConnectivityResponse {
+            let names = [1, 2].map { GossipHarness.target($0).nameHash } + [77]
+            let said = script.ask(3) { $0.pathRequest(ConnectivityRequest(survey: survey, names: names)) }.answer
             let answers = said?.compactMap { if case .pathAnswer(let answer) = $0 { answer } else { nil } }
             return try #require(answers?.first)
         }
         #expect(
             try ask(1)
-                == PathAnswer(
+                == ConnectivityResponse(
                     isOver: false,
                     entries: [1, 2].map {
-                        .init(name: Script.target($0).nameHash, result: PathResult())
+                        .init(name: GossipHarness.target($0).nameHash, result: ConnectivityResult())
                     }
                 )
         )

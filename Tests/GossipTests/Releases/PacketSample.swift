@@ -8,7 +8,7 @@ import TestSupport
 struct PacketSample: Equatable {
     static let sender = MemberIdentity(name: "lb-1", epoch: 1_700_000_000_123)
     /// The request to which sample responses are bound.
-    static let request = SealMark(sender: MemberIdentity(name: "lb-2", epoch: 1_700_000_000_456), counter: 7)
+    static let request = SealedMessageID(sender: MemberIdentity(name: "lb-2", epoch: 1_700_000_000_456), counter: 7)
 
     var name: String
     var kind: SealKind
@@ -33,7 +33,7 @@ struct PacketSample: Equatable {
             for decision in decisions { $0.override(decision) }
         },
         sample("load") { $0.load(load) },
-        sample("idle-load") { $0.load(LoadPart(sequence: 1)) },
+        sample("idle-load") { $0.load(LoadMessage(sequence: 1)) },
         sample("relayed-load") {
             $0.relayedLoad(origin: request.sender, body: body { $0.load(load) })
         },
@@ -47,27 +47,27 @@ struct PacketSample: Equatable {
         },
         sample("additions") {
             $0.decision(decision(.presence, 3, expiry: 1_800_000_000_000), wall: 1_700_000_000_000)
-            $0.decision(decision(.presence, Decision.removed))
+            $0.decision(decision(.presence, BackendOverride.removed))
             $0.decision(decision(.presence, nil))
             $0.digest(Digest(members: 1, overrides: 2, additions: 3), isAnswer: false)
         },
         sample("second-address") {
             var member = record(.left)
-            member.others = [MiniNetwork.address(4)]
+            member.others = [GossipTestNetwork.address(4)]
             member.isClosed = true
             $0.member(member)
         },
         sample("client-counts") {
-            var part = LoadPart(sequence: 2)
-            part.report.clientCounts = [LoadReport.ClientCount(key: CountedKey(rawValue: 5), count: 300, asks: true)]
+            var part = LoadMessage(sequence: 2)
+            part.report.clientCounts = [LoadReport.ClientCount(key: ClientCountKey(rawValue: 5), count: 300, asks: true)]
             $0.load(part)
         },
-        sample("path-request", .request) { $0.pathRequest(PathRequest(survey: 11, names: [12, 13])) },
-        sample("path-response", .answer) { $0.pathAnswer(PathAnswer(isOver: true, entries: paths)) },
+        sample("path-request", .request) { $0.pathRequest(ConnectivityRequest(survey: 11, names: [12, 13])) },
+        sample("path-response", .answer) { $0.pathAnswer(ConnectivityResponse(isOver: true, entries: paths)) },
         sample("name-request", .request) {
-            for kind in NameList.Question.Kind.allCases { $0.nameRequest(NameList.Question(kind, of: "app.example")) }
+            for kind in PeerLookupResult.Question.Kind.allCases { $0.nameRequest(PeerLookupResult.Question(kind, of: "app.example")) }
         },
-        sample("name-response", .answer) { $0.nameAnswer(names, to: NameList.Question(.services, of: "app.example")) },
+        sample("name-response", .answer) { $0.nameAnswer(names, to: PeerLookupResult.Question(.services, of: "app.example")) },
         opaque("certificate-digest", .packet, .certificateDigest),
         opaque("certificate-request", .request, .certificateRequest),
         opaque("certificate-response", .answer, .certificateAnswer),
@@ -101,8 +101,8 @@ struct PacketSample: Equatable {
             identity: isAccused ? request.sender : sender,
             incarnation: 300,
             state: state,
-            address: isAccused ? other ?? MiniNetwork.address(2) : MiniNetwork.address(3),
-            facts: NodeFacts(host: "h", instance: 2, zone: "z", version: "1.0", isReady: true, isDraining: !isAccused),
+            address: isAccused ? other ?? GossipTestNetwork.address(2) : GossipTestNetwork.address(3),
+            facts: MemberMetadata(host: "h", instance: 2, zone: "z", version: "1.0", isReady: true, isDraining: !isAccused),
             accuser: isAccused ? 0xDEAD_BEEF_0123_4567 : 0,
             ageSeconds: state == .dead ? 70_000 : 0
         )
@@ -112,9 +112,9 @@ struct PacketSample: Equatable {
         decision(.weight, 256, expiry: 1_800_000_000_000), decision(.weight, nil), decision(.drain, 1),
     ]
 
-    private static func decision(_ property: Decision.Property, _ value: UInt32?, expiry: UInt64? = nil) -> Decision {
-        Decision(
-            subject: Decision.Subject(pool: "web", backend: value == nil ? "a/b%20c" : "[::1]:80", property: property),
+    private static func decision(_ property: BackendOverride.Property, _ value: UInt32?, expiry: UInt64? = nil) -> BackendOverride {
+        BackendOverride(
+            subject: BackendOverride.Subject(pool: "web", backend: value == nil ? "a/b%20c" : "[::1]:80", property: property),
             value: value,
             time: HybridTime(milliseconds: 1_700_000_000_000, counter: 3),
             origin: "lb-1",
@@ -122,24 +122,24 @@ struct PacketSample: Equatable {
         )
     }
 
-    private static let paths: [PathAnswer.Entry] = [
-        PathAnswer.Entry(name: 12, result: PathResult(udp: true, tcp: false)),
-        PathAnswer.Entry(name: 13, result: PathResult(udp: nil, tcp: true)),
+    private static let paths: [ConnectivityResponse.Entry] = [
+        ConnectivityResponse.Entry(name: 12, result: ConnectivityResult(udp: true, tcp: false)),
+        ConnectivityResponse.Entry(name: 13, result: ConnectivityResult(udp: nil, tcp: true)),
     ]
 
-    private static let names = NameList(
+    private static let names = PeerLookupResult(
         age: .milliseconds(1_500),
         addresses: [[192, 0, 2, 1], [UInt8](repeating: 1, count: 16)],
-        services: [NameList.Service(target: "a.test", port: 80, priority: 1, weight: 2, addresses: [[10, 0, 0, 1]])],
+        services: [PeerLookupResult.Service(target: "a.test", port: 80, priority: 1, weight: 2, addresses: [[10, 0, 0, 1]])],
         text: Array("10.0.0.2:80".utf8)
     )
 
     private static let opinions = [
-        Opinion(key: BackendKey(rawValue: 8), isUp: true, streak: 9, ageMilliseconds: 10, upForMilliseconds: 11),
-        Opinion(key: BackendKey(rawValue: .max), isUp: false, streak: .max, ageMilliseconds: .max),
+        HealthReport(key: BackendKey(rawValue: 8), isUp: true, streak: 9, ageMilliseconds: 10, upForMilliseconds: 11),
+        HealthReport(key: BackendKey(rawValue: .max), isUp: false, streak: .max, ageMilliseconds: .max),
     ]
 
-    private static let load: LoadPart = {
+    private static let load: LoadMessage = {
         var report = LoadReport(
             counts: [.init(key: BackendKey(rawValue: 1 << 63), inFlight: 300)],
             rates: [.init(key: PoolKey(rawValue: 3), milliPerSecond: 1_500)],
@@ -148,7 +148,7 @@ struct PacketSample: Equatable {
             accepted: .max
         )
         report.bucketUses = [.init(key: BucketKey(rawValue: 4), microseconds: 1 << 40)]
-        return LoadPart(sequence: 77, wantsRelay: true, report: report, opinions: opinions)
+        return LoadMessage(sequence: 77, wantsRelay: true, report: report, opinions: opinions)
     }()
 
     /// A member's full state, as `GossipMachine.state` encodes it.

@@ -9,7 +9,7 @@ struct ReleasedPacketTests {
     @Test("recorded packets and transfers decrypt with the same meaning", arguments: Release.allCases, [true, false])
     func reading(release: Release, isSealed: Bool) throws {
         let samples = try RecordedPackets(of: release, isSealed: isSealed).opened()
-        let lines = samples.flatMap { Meaning.lines(of: Said.all($0.payload), at: $0.name) }
+        let lines = samples.flatMap { ValueSnapshot.lines(of: DecodedGossipMessage.all($0.payload), at: $0.name) }
         #expect(try release.missing(in: "packets/meaning.txt", from: lines) == [])
     }
 
@@ -22,10 +22,10 @@ struct ReleasedPacketTests {
     func digests(release: Release) throws {
         let samples = try RecordedPackets(of: release, isSealed: true).opened()
         let state = try #require(samples.first { $0.name == "state-request" })
-        var script = Script()
+        var script = GossipHarness()
         script.step(.start(seeds: []))
         _ = script.machine.answer(now: script.moment, request: state.payload, sender: PacketSample.sender)
-        let lines = Meaning.lines(of: script.machine.digest, at: "digest")
+        let lines = ValueSnapshot.lines(of: script.machine.digest, at: "digest")
         #expect(try release.missing(in: "packets/digest.txt", from: lines) == [])
     }
 

@@ -2,7 +2,7 @@ import Gossip
 import Testing
 
 @Suite("Key rotation")
-struct KeyChangeTests {
+struct KeyRotationTests {
     private typealias Support = SealingSupport
 
     @Test("a ring has 1 to 16 distinct keys")

@@ -19,7 +19,7 @@ struct KeyFileTests {
         try KeyFile.read(Array(text.utf8), file: Self.file)
     }
 
-    private func faults(_ text: String) -> [KeyFileError.Fault] {
+    private func faults(_ text: String) -> [KeyFileError.Issue] {
         do throws(KeyFileError) {
             _ = try read(text)
             return []
@@ -60,7 +60,7 @@ struct KeyFileTests {
     func namesFaults() {
         let many = (0..<17).map { Self.newText($0) }.joined(separator: "\n")
         let zeros = String(repeating: "A", count: 43) + "="
-        let cases: [(String, [KeyFileError.Fault])] = [
+        let cases: [(String, [KeyFileError.Issue])] = [
             ("", [.init(line: nil, problem: .noKey)]),
             ("# nothing\n\n", [.init(line: nil, problem: .noKey)]),
             ("secret\n", [.init(line: 1, problem: .notBase64(characters: 6))]),

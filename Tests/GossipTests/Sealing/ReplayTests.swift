@@ -124,7 +124,7 @@ struct ReplayTests {
         let opener = try Support.opener()
         let packet = try #require(sealer.packet([1]))
         let request = try #require(sealer.request([1]))
-        let mark = SealMark(sender: Support.receiver, counter: 0)
+        let mark = SealedMessageID(sender: Support.receiver, counter: 0)
         let answer = try #require(sealer.answer([1], to: mark))
         #expect(opener.request(packet) == .dropped(.malformed))
         #expect(opener.answer(packet, to: mark) == .dropped(.malformed))
@@ -156,7 +156,7 @@ struct ReplayTests {
         let second = try #require(asking.request([1]))
         let answer = try #require(answering.answer([5], to: first.mark))
         #expect(opener.answer(answer, to: second.mark) == .dropped(.badSeal))
-        let other = SealMark(sender: MemberIdentity(name: "lb-3", epoch: 2_000), counter: first.mark.counter)
+        let other = SealedMessageID(sender: MemberIdentity(name: "lb-3", epoch: 2_000), counter: first.mark.counter)
         #expect(opener.answer(answer, to: other) == .dropped(.badSeal))
         #expect(opener.answer(answer, to: first.mark).payload == [5])
     }

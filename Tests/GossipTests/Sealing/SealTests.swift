@@ -14,7 +14,7 @@ struct SealTests {
         #expect(packet.count <= 1_200)
         #expect(
             opener.packet(packet)
-                == .opened(payload: payload, kind: .packet, mark: SealMark(sender: Support.sender, counter: 0))
+                == .opened(payload: payload, kind: .packet, mark: SealedMessageID(sender: Support.sender, counter: 0))
         )
     }
 
@@ -116,7 +116,7 @@ struct SealTests {
         #expect(opener.packet([UInt8](repeating: 65, count: 1_201)) == .dropped(.oversized))
         #expect(opener.packet(packet).payload == [1])
         #expect(opener.packet(packet) == .dropped(.replayed))
-        #expect(Set(PacketFault.allCases.map(\.name)).count == PacketFault.allCases.count)
+        #expect(Set(PacketDropReason.allCases.map(\.name)).count == PacketDropReason.allCases.count)
     }
 
     @Test("insecure mode applies the checks that need no key")
@@ -142,6 +142,6 @@ struct SealTests {
         let answer = try #require(own.answer([4], to: mark))
         let asking = try Support.opener(Support.sender, .insecure)
         #expect(asking.answer(answer, to: request.mark).payload == [4])
-        #expect(asking.answer(answer, to: SealMark(sender: Support.sender, counter: 5)) == .dropped(.badSeal))
+        #expect(asking.answer(answer, to: SealedMessageID(sender: Support.sender, counter: 5)) == .dropped(.badSeal))
     }
 }

@@ -3,7 +3,7 @@ import TestSupport
 import Testing
 
 @Suite("Fuzzing of sealed packets")
-struct SealTrials {
+struct SealFuzzTests {
     private typealias Support = SealingSupport
 
     @Test("random, truncated, spliced and mutated bytes change no state")
@@ -16,7 +16,7 @@ struct SealTrials {
                 #require(sealer.packet(maker.bytes(below: 40))), #require(sealer.packet(maker.bytes(below: 900))),
                 #require(sealer.request(maker.bytes(below: 64))).frame, #require(other.packet(maker.bytes(below: 9))),
             ]
-            let mark = SealMark(sender: Support.receiver, counter: 1)
+            let mark = SealedMessageID(sender: Support.receiver, counter: 1)
             for _ in 0..<100 {
                 let bytes = mutant(of: samples, &maker)
                 guard !samples.contains(bytes) else { continue }
@@ -38,7 +38,7 @@ struct SealTrials {
         let payload = [UInt8](repeating: 1, count: 5_000)
         let good = try #require(sealer.request(payload)).frame
         let bad = try #require(stranger.request(payload)).frame
-        func foresee(_ bytes: [UInt8]) -> PacketFault? {
+        func foresee(_ bytes: [UInt8]) -> PacketDropReason? {
             opener.foresee(Array(bytes.prefix(SealHeader.sizeMax)), as: .request, answering: nil)
         }
         #expect(foresee(good) == nil)
@@ -48,7 +48,7 @@ struct SealTrials {
         #expect(foresee(good) == .replayed)
     }
 
-    private func mutant(of samples: [[UInt8]], _ maker: inout InputMaker) -> [UInt8] {
+    private func mutant(of samples: [[UInt8]], _ maker: inout FuzzInputGenerator) -> [UInt8] {
         let bytes = maker.element(samples)
         switch maker.below(5) {
         case 0: return maker.bytes(below: 1_300)

@@ -54,8 +54,8 @@ enum SealingSupport {
 
         func replaceKeys(_ ring: KeyRing) { sealer.replaceKeys(ring) }
         func packet(_ payload: [UInt8]) -> [UInt8]? { sealer.packet(payload) }
-        func request(_ payload: [UInt8]) -> (frame: [UInt8], mark: SealMark)? { sealer.request(payload) }
-        func answer(_ payload: [UInt8], to request: SealMark) -> [UInt8]? { sealer.answer(payload, to: request) }
+        func request(_ payload: [UInt8]) -> (frame: [UInt8], mark: SealedMessageID)? { sealer.request(payload) }
+        func answer(_ payload: [UInt8], to request: SealedMessageID) -> [UInt8]? { sealer.answer(payload, to: request) }
     }
 
     /// Wraps an opener in a class, since `#expect` cannot call mutating methods.
@@ -68,10 +68,10 @@ enum SealingSupport {
 
         func replaceKeys(_ ring: KeyRing) { opener.replaceKeys(ring) }
         func begin(as own: MemberIdentity) { opener.begin(as: own) }
-        func packet(_ bytes: [UInt8], now: Duration? = nil) -> PacketOpening { opener.packet(bytes, now: now) }
-        func request(_ bytes: [UInt8]) -> PacketOpening { opener.request(bytes) }
-        func answer(_ bytes: [UInt8], to request: SealMark) -> PacketOpening { opener.answer(bytes, to: request) }
-        func foresee(_ bytes: [UInt8], as kind: SealKind, answering request: SealMark?) -> PacketFault? {
+        func packet(_ bytes: [UInt8], now: Duration? = nil) -> PacketOpenResult { opener.packet(bytes, now: now) }
+        func request(_ bytes: [UInt8]) -> PacketOpenResult { opener.request(bytes) }
+        func answer(_ bytes: [UInt8], to request: SealedMessageID) -> PacketOpenResult { opener.answer(bytes, to: request) }
+        func foresee(_ bytes: [UInt8], as kind: SealKind, answering request: SealedMessageID?) -> PacketDropReason? {
             opener.foresee(bytes, as: kind, answering: request)
         }
     }
@@ -96,14 +96,14 @@ enum SealingSupport {
     }
 }
 
-extension PacketOpening {
+extension PacketOpenResult {
     /// The payload, when there is one.
     var payload: [UInt8]? {
         guard case .opened(let payload, _, _) = self else { return nil }
         return payload
     }
 
-    var mark: SealMark? {
+    var mark: SealedMessageID? {
         guard case .opened(_, _, let mark) = self else { return nil }
         return mark
     }

@@ -4,26 +4,26 @@ import TestSupport
 @testable import Gossip
 
 /// A decoded gossip message.
-enum Said: Equatable {
+enum DecodedGossipMessage: Equatable {
     case ping(Ping)
     case ack(UInt64)
     case nack(UInt64)
     case pingRequest(PingRequest)
     case member(MemberRecord)
-    case override(Decision)
-    case addition(Decision)
-    case load(LoadPart)
-    case relayedLoad(MemberIdentity, LoadPart)
+    case override(BackendOverride)
+    case addition(BackendOverride)
+    case load(LoadMessage)
+    case relayedLoad(MemberIdentity, LoadMessage)
     case digest(Digest, isAnswer: Bool)
     case stateRequest(TransferSections)
     case stateAnswer(TransferSections)
     case streamPing(Ping.Target)
     case streamAck
-    case opinions(MemberIdentity, [Opinion])
-    case pathRequest(PathRequest)
-    case pathAnswer(PathAnswer)
-    case nameRequest(NameList.Question)
-    case nameAnswer(NameList.Question, NameList)
+    case opinions(MemberIdentity, [HealthReport])
+    case pathRequest(ConnectivityRequest)
+    case pathAnswer(ConnectivityResponse)
+    case nameRequest(PeerLookupResult.Question)
+    case nameAnswer(PeerLookupResult.Question, PeerLookupResult)
     case certificateDigest(UInt64)
     case certificates([UInt8], isAnswer: Bool)
     case inquiry([UInt8], isResponse: Bool)
@@ -31,44 +31,44 @@ enum Said: Equatable {
     case unreadable(UInt8)
 
     /// All messages of a payload.
-    static func all(_ payload: [UInt8]) -> [Said] {
+    static func all(_ payload: [UInt8]) -> [DecodedGossipMessage] {
         guard var reader = PayloadReader(payload) else { return [] }
-        var said: [Said] = []
+        var said: [DecodedGossipMessage] = []
         while let kind = reader.next() { said.append(read(kind, &reader) ?? .unreadable(kind)) }
         return said
     }
 
-    private static func read(_ number: UInt8, _ reader: inout PayloadReader) -> Said? {
+    private static func read(_ number: UInt8, _ reader: inout PayloadReader) -> DecodedGossipMessage? {
         guard let kind = MessageKind(rawValue: number) else { return nil }
         switch kind {
         case .padding: return .padding(reader.remaining)
-        case .ping: return reader.ping().map(Said.ping)
-        case .ack: return reader.varint().map(Said.ack)
-        case .nack: return reader.varint().map(Said.nack)
-        case .pingRequest: return reader.pingRequest().map(Said.pingRequest)
-        case .member: return reader.memberHead().flatMap { reader.member(after: $0) }.map(Said.member)
-        case .override: return reader.override().map(Said.override)
-        case .addition: return reader.decision(.addition).map(Said.addition)
-        case .load: return reader.load().map(Said.load)
+        case .ping: return reader.ping().map(DecodedGossipMessage.ping)
+        case .ack: return reader.varint().map(DecodedGossipMessage.ack)
+        case .nack: return reader.varint().map(DecodedGossipMessage.nack)
+        case .pingRequest: return reader.pingRequest().map(DecodedGossipMessage.pingRequest)
+        case .member: return reader.memberHead().flatMap { reader.member(after: $0) }.map(DecodedGossipMessage.member)
+        case .override: return reader.override().map(DecodedGossipMessage.override)
+        case .addition: return reader.decision(.addition).map(DecodedGossipMessage.addition)
+        case .load: return reader.load().map(DecodedGossipMessage.load)
         case .relayedLoad:
             guard let identity = reader.identity(), let part = reader.load() else { return nil }
             return .relayedLoad(identity, part)
         case .digest: return reader.digest().map { .digest($0.digest, isAnswer: $0.isAnswer) }
         case .stateRequest: return reader.byte().map { .stateRequest(TransferSections(rawValue: $0)) }
         case .stateAnswer: return reader.byte().map { .stateAnswer(TransferSections(rawValue: $0)) }
-        case .streamPing: return reader.target().map(Said.streamPing)
+        case .streamPing: return reader.target().map(DecodedGossipMessage.streamPing)
         case .streamAck: return .streamAck
         case .opinions:
             guard let identity = reader.identity(), let opinions = reader.opinions() else { return nil }
             return .opinions(identity, opinions)
-        case .pathRequest: return reader.pathRequest().map(Said.pathRequest)
-        case .pathAnswer: return reader.pathAnswer().map(Said.pathAnswer)
-        case .nameRequest: return reader.nameQuestion().map(Said.nameRequest)
+        case .pathRequest: return reader.pathRequest().map(DecodedGossipMessage.pathRequest)
+        case .pathAnswer: return reader.pathAnswer().map(DecodedGossipMessage.pathAnswer)
+        case .nameRequest: return reader.nameQuestion().map(DecodedGossipMessage.nameRequest)
         case .nameAnswer:
             guard let question = reader.nameQuestion(), let list = reader.nameList() else { return nil }
             return .nameAnswer(question, list)
         case .inquiry, .inquiryAnswer: return .inquiry(reader.body, isResponse: kind == .inquiryAnswer)
-        case .certificateDigest: return reader.fixed64().map(Said.certificateDigest)
+        case .certificateDigest: return reader.fixed64().map(DecodedGossipMessage.certificateDigest)
         case .certificateRequest, .certificateAnswer:
             return .certificates(reader.body, isAnswer: kind == .certificateAnswer)
         }
@@ -77,10 +77,10 @@ enum Said: Equatable {
     var ping: Ping? { if case .ping(let ping) = self { ping } else { nil } }
     var ack: UInt64? { if case .ack(let sequence) = self { sequence } else { nil } }
     var member: MemberRecord? { if case .member(let record) = self { record } else { nil } }
-    var decision: Decision? { if case .override(let decision) = self { decision } else { nil } }
-    var addition: Decision? { if case .addition(let addition) = self { addition } else { nil } }
+    var decision: BackendOverride? { if case .override(let decision) = self { decision } else { nil } }
+    var addition: BackendOverride? { if case .addition(let addition) = self { addition } else { nil } }
     var isStreamPing: Bool { if case .streamPing = self { true } else { false } }
-    var load: LoadPart? { if case .load(let part) = self { part } else { nil } }
+    var load: LoadMessage? { if case .load(let part) = self { part } else { nil } }
 }
 
 extension [UInt8] {
@@ -95,16 +95,16 @@ extension [UInt8] {
 extension PayloadWriter {
     /// Appends an override about a weight or a drain.
     @discardableResult
-    mutating func override(_ decision: Decision, wall: UInt64? = nil) -> Bool { self.decision(decision, wall: wall) }
+    mutating func override(_ decision: BackendOverride, wall: UInt64? = nil) -> Bool { self.decision(decision, wall: wall) }
 }
 
 extension PayloadReader {
     /// Reads an override about a weight or a drain.
-    mutating func override(wall: UInt64? = nil) -> Decision? { decision(.override, wall: wall) }
+    mutating func override(wall: UInt64? = nil) -> BackendOverride? { decision(.override, wall: wall) }
 }
 
 /// Drives one gossip machine, with the test acting as all other members and the clock.
-struct Script {
+struct GossipHarness {
     static let wallStart: UInt64 = 1_700_000_000_000
     static let own = MemberIdentity(name: "own", epoch: wallStart)
 
@@ -124,7 +124,7 @@ struct Script {
         return settings
     }()
 
-    init(settings: GossipSettings = Script.settings, facts: NodeFacts = NodeFacts(host: "h"), seed: UInt64 = 7) {
+    init(settings: GossipSettings = GossipHarness.settings, facts: MemberMetadata = MemberMetadata(host: "h"), seed: UInt64 = 7) {
         machine = GossipMachine(
             own: Self.own,
             address: Self.address(0),
@@ -137,23 +137,23 @@ struct Script {
     /// A machine that has started and knows the members `m1` to `m<count>`, all alive.
     static func running(
         _ count: Int,
-        settings: GossipSettings = Script.settings,
+        settings: GossipSettings = GossipHarness.settings,
         seeds: [PeerAddress] = [],
         seed: UInt64 = 7
-    ) -> Script {
-        var script = Script(settings: settings, seed: seed)
+    ) -> GossipHarness {
+        var script = GossipHarness(settings: settings, seed: seed)
         script.step(.start(seeds: seeds))
         for index in 0..<count { script.hear(index + 1) { $0.member(record(index + 1)) } }
         script.done = []
         return script
     }
 
-    static func address(_ index: Int) -> PeerAddress { MiniNetwork.address(index) }
+    static func address(_ index: Int) -> PeerAddress { GossipTestNetwork.address(index) }
     static func identity(_ index: Int) -> MemberIdentity { MemberIdentity(name: "m\(index)", epoch: wallStart) }
     static func target(_ index: Int) -> Ping.Target {
-        Ping.Target(nameHash: Mixing.hash("m\(index)"), epoch: wallStart)
+        Ping.Target(nameHash: HashMixer.hash("m\(index)"), epoch: wallStart)
     }
-    static var ownTarget: Ping.Target { Ping.Target(nameHash: Mixing.hash("own"), epoch: wallStart) }
+    static var ownTarget: Ping.Target { Ping.Target(nameHash: HashMixer.hash("own"), epoch: wallStart) }
 
     /// A record of the member `m<index>`.
     static func record(
@@ -168,14 +168,14 @@ struct Script {
             incarnation: incarnation,
             state: state,
             address: address(index),
-            facts: NodeFacts(host: "h\(index)"),
-            accuser: accuser.map { Mixing.hash("m\($0)") } ?? 0
+            facts: MemberMetadata(host: "h\(index)"),
+            accuser: accuser.map { HashMixer.hash("m\($0)") } ?? 0
         )
     }
 
-    var moment: GossipMoment {
+    var moment: GossipTime {
         let wall = Int64(Self.wallStart) + Int64(now.wholeMilliseconds) + wallOffset
-        return GossipMoment(monotonic: now, wallMilliseconds: UInt64(max(0, wall)))
+        return GossipTime(monotonic: now, wallMilliseconds: UInt64(max(0, wall)))
     }
 
     /// Sends one event to the machine.
@@ -202,10 +202,10 @@ struct Script {
         _ index: Int,
         epoch: UInt64 = 0,
         _ write: (inout PayloadWriter) -> Void
-    ) -> (answer: [Said]?, effects: [GossipEffect]) {
+    ) -> (answer: [DecodedGossipMessage]?, effects: [GossipEffect]) {
         let sender = MemberIdentity(name: "m\(index)", epoch: Self.wallStart + epoch)
         let (answer, effects) = machine.answer(now: moment, request: .payload(write), sender: sender)
-        return (answer.map(Said.all), note(effects))
+        return (answer.map(DecodedGossipMessage.all), note(effects))
     }
 
     /// Advances time, firing timers until `duration` passes or an effect satisfies `isOver`, and returns the effects.
@@ -244,13 +244,13 @@ struct Script {
 
 extension [GossipEffect] {
     /// The messages that were sent to an address.
-    func sent(to address: PeerAddress) -> [Said] {
-        flatMap { effect -> [Said] in
-            if case .send(let payload, address) = effect { Said.all(payload) } else { [] }
+    func sent(to address: PeerAddress) -> [DecodedGossipMessage] {
+        flatMap { effect -> [DecodedGossipMessage] in
+            if case .send(let payload, address) = effect { DecodedGossipMessage.all(payload) } else { [] }
         }
     }
     /// The messages that were sent to `m<index>`.
-    func sent(to index: Int) -> [Said] { sent(to: Script.address(index)) }
+    func sent(to index: Int) -> [DecodedGossipMessage] { sent(to: GossipHarness.address(index)) }
     /// The addresses that packets were sent to, in order.
     var addressees: [PeerAddress] {
         compactMap { if case .send(_, let address) = $0 { address } else { nil } }
@@ -258,19 +258,19 @@ extension [GossipEffect] {
     /// Sizes of the payloads sent.
     var sizes: [Int] { compactMap { if case .send(let payload, _) = $0 { payload.count } else { nil } } }
     /// All messages that were sent.
-    var said: [Said] {
-        flatMap { effect -> [Said] in if case .send(let payload, _) = effect { Said.all(payload) } else { [] } }
+    var said: [DecodedGossipMessage] {
+        flatMap { effect -> [DecodedGossipMessage] in if case .send(let payload, _) = effect { DecodedGossipMessage.all(payload) } else { [] } }
     }
-    var exchanges: [(id: UInt64, to: PeerAddress, request: [Said])] {
+    var exchanges: [(id: UInt64, to: PeerAddress, request: [DecodedGossipMessage])] {
         compactMap {
-            if case .exchange(let id, let to, let request) = $0 { (id, to, Said.all(request)) } else { nil }
+            if case .exchange(let id, let to, let request) = $0 { (id, to, DecodedGossipMessage.all(request)) } else { nil }
         }
     }
-    var notes: [GossipNote] { compactMap { if case .note(let note) = $0 { note } else { nil } } }
+    var notes: [GossipLogEvent] { compactMap { if case .note(let note) = $0 { note } else { nil } } }
     var views: [ClusterView] { compactMap { if case .publish(let view) = $0 { view } else { nil } } }
     var gone: [MemberIdentity] { compactMap { if case .gone(let identity) = $0 { identity } else { nil } } }
-    var kept: [[Decision]] { compactMap { if case .keep(let decisions) = $0 { decisions } else { nil } } }
-    var opinions: [MemberIdentity: [Opinion]] {
+    var kept: [[BackendOverride]] { compactMap { if case .keep(let decisions) = $0 { decisions } else { nil } } }
+    var opinions: [MemberIdentity: [HealthReport]] {
         reduce(into: [:]) { if case .opinions(let from, let list) = $1 { $0[from, default: []] += list } }
     }
     var loads: [(from: MemberIdentity, report: LoadReport)] {

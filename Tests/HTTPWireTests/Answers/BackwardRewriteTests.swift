@@ -3,11 +3,11 @@ import Testing
 @testable import HTTPWire
 
 @Suite("Response URL rewriting")
-struct BackwardRewriteTests {
+struct ResponseURLRewriteTests {
     /// The rewritten header as seen by a client that requested `shop.example:8080`.
     private func field(
         _ line: String,
-        _ scope: BackwardRewrite.Scope = .all,
+        _ scope: ResponseURLRewrite.Scope = .all,
         client: String? = "/shop",
         backend: String? = "/",
         host: String? = "app.internal:81",
@@ -17,7 +17,7 @@ struct BackwardRewriteTests {
         let path = backend.map { PathRewrite(prefix: $0, replacing: client ?? "/") }
         return field(
             line,
-            by: BackwardRewrite(scope, prefix: client),
+            by: ResponseURLRewrite(scope, prefix: client),
             RequestChanges(fields: nil, host: host, path: path),
             isSecure: isSecure,
             isBackendSecure: isBackendSecure
@@ -26,12 +26,12 @@ struct BackwardRewriteTests {
 
     private func field(
         _ line: String,
-        by rewrite: BackwardRewrite,
+        by rewrite: ResponseURLRewrite,
         _ changes: RequestChanges?,
         isSecure: Bool = false,
         isBackendSecure: Bool = false
     ) -> String {
-        var passage = BackwardRewrite.Passage()
+        var passage = ResponseURLRewrite.RequestContext()
         passage.changes = changes
         passage.host = Array("shop.example:8080".utf8)
         passage.isSecure = isSecure
@@ -66,7 +66,7 @@ struct BackwardRewriteTests {
     func paths() {
         #expect(field("Location: http://app.internal:81/x", .hosts, backend: nil) == "Location: /x")
         let whole = RequestChanges(fields: nil, host: "a", path: PathRewrite(whole: "/index"))
-        #expect(field("Location: http://a/x", by: BackwardRewrite(.all), whole) == "Location: http://a/x")
+        #expect(field("Location: http://a/x", by: ResponseURLRewrite(.all), whole) == "Location: http://a/x")
     }
 
     @Test("a path that looks like a host does not become one", arguments: ["//evil.example/", "/\\evil.example"])
@@ -146,14 +146,14 @@ struct BackwardRewriteTests {
         ]
     )
     func ownHost(location: String, port: Int, isSecure: Bool, expected: String?) {
-        var passage = BackwardRewrite.Passage()
+        var passage = ResponseURLRewrite.RequestContext()
         passage.host = Array("shop.example".utf8)
         passage.port = port
         passage.backendPort = 8000
         passage.isSecure = isSecure
         let head = Array("HTTP/1.1 302 Found\r\nLocation: \(location)\r\n\r\n".utf8)
-        for (scope, wanted) in [(BackwardRewrite.Scope.hosts, expected), (.nothing, nil)] {
-            let changed = head.withUnsafeBytes { BackwardRewrite(scope).head($0, of: passage) }
+        for (scope, wanted) in [(ResponseURLRewrite.Scope.hosts, expected), (.nothing, nil)] {
+            let changed = head.withUnsafeBytes { ResponseURLRewrite(scope).head($0, of: passage) }
             let text = changed.map { String(decoding: $0, as: UTF8.self) }
             #expect(text == wanted.map { "HTTP/1.1 302 Found\r\nLocation: \($0)\r\n\r\n" })
         }
@@ -161,7 +161,7 @@ struct BackwardRewriteTests {
 
     @Test("configured replacements take precedence")
     func replacements() {
-        let rewrite = BackwardRewrite(
+        let rewrite = ResponseURLRewrite(
             .nothing,
             locations: [("http://old/two/", "/one/"), ("http://old/", "https://new/")],
             cookiePaths: [("/two/", "/")],

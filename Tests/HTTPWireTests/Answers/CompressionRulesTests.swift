@@ -124,7 +124,7 @@ struct CompressionRulesTests {
     )
     func restored(lines: String, expected: String) {
         func head(_ lines: String) -> [UInt8] { Array("GET / HTTP/1.1\r\nHost: a\r\n\(lines)\r\nZ: z\r\n\r\n".utf8) }
-        #expect(head(lines).withUnsafeBytes { EncodedTag.restored($0) } == head(expected))
+        #expect(head(lines).withUnsafeBytes { CompressedETag.restored($0) } == head(expected))
     }
 
     @Test(
@@ -137,6 +137,6 @@ struct CompressionRulesTests {
     )
     func notRestored(lines: String) {
         let head = Array("GET / HTTP/1.1\r\n\(lines)\r\n\r\n".utf8)
-        #expect(head.withUnsafeBytes { EncodedTag.restored($0) } == nil)
+        #expect(head.withUnsafeBytes { CompressedETag.restored($0) } == nil)
     }
 }

@@ -4,7 +4,7 @@ import TestSupport
 import Testing
 
 @Suite("Clients behind trusted proxies")
-struct ForwardedClientTests {
+struct ForwardedClientResolverTests {
     /// 10.0.0.0/8 and 2001:db8:1::/48.
     private static let trusted = AddressSet([
         IPNetwork(IPAddress(v4: 0x0A00_0000), prefix: 8),
@@ -15,13 +15,13 @@ struct ForwardedClientTests {
         try sender(fields, peer: peer).address?.text
     }
 
-    private func sender(_ fields: [String], peer: String? = "10.0.0.1", trust: FieldTrust = []) throws -> RequestClient
+    private func sender(_ fields: [String], peer: String? = "10.0.0.1", trust: TrustedForwardingHeaders = []) throws -> RequestClient
     {
         let text = "GET / HTTP/1.1\r\nHost: a\r\n" + fields.map { $0 + "\r\n" }.joined() + "\r\n"
         let head = try #require(ParsedHead(request: text))
         var peer = RequestClient(address: peer.flatMap { IPAddress($0) }, port: 9)
         peer.trust = trust.union(.forwarded)
-        return ForwardedClient.client(head.parser, in: head.guarded.bytes, peer: peer, trusted: Self.trusted)
+        return ForwardedClientResolver.client(head.parser, in: head.guarded.bytes, peer: peer, trusted: Self.trusted)
     }
 
     @Test("the scheme comes from the trusted proxy")
@@ -125,7 +125,7 @@ struct ForwardedClientTests {
 
     @Test("the number of hops is limited")
     func hops() throws {
-        let chain = Array(repeating: "10.9.9.9", count: ForwardedClient.hopsMax - 1).joined(separator: ", ")
+        let chain = Array(repeating: "10.9.9.9", count: ForwardedClientResolver.hopsMax - 1).joined(separator: ", ")
         #expect(try client("X-Forwarded-For: 203.0.113.9, \(chain)") == "203.0.113.9")
         #expect(try client("X-Forwarded-For: 203.0.113.9, 10.8.8.8, \(chain)") == "10.8.8.8")
     }

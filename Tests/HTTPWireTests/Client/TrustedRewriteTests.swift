@@ -91,7 +91,7 @@ struct TrustedRewriteTests {
             )
         )
         let changes = RequestChanges(fields: nil, host: nil, path: nil, prefix: "/api")
-        func told(_ trust: FieldTrust, _ changes: RequestChanges? = nil) throws -> [[String]] {
+        func told(_ trust: TrustedForwardingHeaders, _ changes: RequestChanges? = nil) throws -> [[String]] {
             let written = head.rewrittenRequest(
                 client: "192.0.2.7",
                 isPeerTrusted: true,

@@ -49,7 +49,7 @@ struct CookieEditTests {
         let name = GuardedBytes(latin1("apus"))
         let head = try #require(ParsedHead(request: "GET / HTTP/1.1\r\nHost: a\r\nCookie: a=1; apus=x; b=2\r\n\r\n"))
         for lines in [[], [(name: "Cookie", value: "own=1")]] {
-            let changes = RequestChanges(fields: HeadChanges(dropped: ["cookie"], lines: lines), host: nil, path: nil)
+            let changes = RequestChanges(fields: HeaderEdits(dropped: ["cookie"], lines: lines), host: nil, path: nil)
             let written = withExtendedLifetime(name) {
                 head.rewrittenRequest(cookie: untag ? .untag(name.bytes) : .remove(name.bytes), changes: changes)
             }
@@ -78,7 +78,7 @@ struct CookieEditTests {
             let head = "HTTP/1.1 200 OK\r\n" + lines.map { $0 + "\r\n" }.joined() + "\r\n"
             let guarded = GuardedBytes(latin1(head))
             return withExtendedLifetime(guarded) {
-                SessionTag.tagging(latin1(Self.tag), name: latin1("sid"), in: guarded.bytes).map { text($0) }
+                StickyCookieTag.tagging(latin1(Self.tag), name: latin1("sid"), in: guarded.bytes).map { text($0) }
             }
         }
         #expect(
@@ -129,7 +129,7 @@ struct CookieEditTests {
             let value = maker.text(of: signs, below: 8)
             let head = latin1("HTTP/1.1 200 OK\r\nSet-Cookie: apus=\(value); Path=/\r\n\r\n")
             guard
-                let tagged = head.withUnsafeBytes({ SessionTag.tagging(latin1(Self.tag), name: latin1("apus"), in: $0) }
+                let tagged = head.withUnsafeBytes({ StickyCookieTag.tagging(latin1(Self.tag), name: latin1("apus"), in: $0) }
                 )
             else { return }
             // A browser returns the trimmed value between the = and the semicolon.

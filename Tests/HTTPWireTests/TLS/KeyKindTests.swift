@@ -2,10 +2,10 @@ import HTTPWire
 import Testing
 
 @Suite("Key types supported by clients")
-struct KeyKindTests {
+struct CertificateKeyTypesTests {
     private typealias Samples = HelloSamples
 
-    private static func kinds(_ extensions: [UInt8]...) -> KeyKinds? {
+    private static func kinds(_ extensions: [UInt8]...) -> CertificateKeyTypes? {
         var reader = ClientHelloReader()
         let outcome = Samples.hello(extensions.flatMap { $0 }).withUnsafeBytes { reader.read($0) }
         guard case .complete(let hello) = outcome else { return nil }
@@ -57,8 +57,8 @@ struct KeyKindTests {
             0x30, 0x82, 0x01, 0x22, 0x30, 0x0D, 0x06, 0x09, 0x2A, 0x86, 0x48, 0x86, 0xF7, 0x0D, 0x01, 0x01, 0x01, 0x05,
             0x00,
         ]
-        #expect(KeyKinds(publicKey: p256) == .p256 && KeyKinds(publicKey: rsa) == .rsa)
-        #expect(KeyKinds(publicKey: [0x30, 0x2A, 0x30, 0x05, 0x06, 0x03, 0x2B, 0x65, 0x70]) == .ed25519)
-        #expect(KeyKinds(publicKey: []).isEmpty)
+        #expect(CertificateKeyTypes(publicKey: p256) == .p256 && CertificateKeyTypes(publicKey: rsa) == .rsa)
+        #expect(CertificateKeyTypes(publicKey: [0x30, 0x2A, 0x30, 0x05, 0x06, 0x03, 0x2B, 0x65, 0x70]) == .ed25519)
+        #expect(CertificateKeyTypes(publicKey: []).isEmpty)
     }
 }

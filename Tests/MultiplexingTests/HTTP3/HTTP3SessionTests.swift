@@ -28,7 +28,7 @@ struct HTTP3SessionTests {
     @Test("a GET whose FIN arrives separately has no body")
     func endApart() {
         let stream = self.peer.open()
-        self.peer.send(StreamFrame.section(FramePeer.request), on: stream)
+        self.peer.send(TestHTTP3Frame.section(FramePeer.request), on: stream)
         self.peer.send([], on: stream, isLast: true)
         self.peer.exchange()
         #expect(self.peer.streams.map(\.string) == ["GET / HTTP/1.1\r\nHost: a.example\r\n\r\n"])
@@ -38,7 +38,7 @@ struct HTTP3SessionTests {
     func chunks() throws {
         let stream = self.peer.ask(QUICPeer.post, isLast: false)
         self.peer.send(
-            StreamFrame.bytes(StreamFrame.data, [97]) + StreamFrame.section([("x", "y")]),
+            TestHTTP3Frame.bytes(TestHTTP3Frame.data, [97]) + TestHTTP3Frame.section([("x", "y")]),
             on: stream,
             isLast: true
         )
@@ -51,7 +51,7 @@ struct HTTP3SessionTests {
     func window() throws {
         let stream = self.peer.ask(QUICPeer.post + [("content-length", "200000")], isLast: false)
         self.peer.send(
-            StreamFrame.bytes(StreamFrame.data, [UInt8](repeating: 97, count: 200_000)),
+            TestHTTP3Frame.bytes(TestHTTP3Frame.data, [UInt8](repeating: 97, count: 200_000)),
             on: stream,
             isLast: true
         )
@@ -136,12 +136,12 @@ struct HTTP3SessionTests {
     func fieldBomb() {
         // A table of 4,096 bytes, one header in it, and a section that refers to that again and again.
         let entry =
-            StreamFrame.text("x", first: 0x40, bits: 5)
-            + StreamFrame.text(String(repeating: "a", count: 4_000), first: 0, bits: 7)
+            TestHTTP3Frame.text("x", first: 0x40, bits: 5)
+            + TestHTTP3Frame.text(String(repeating: "a", count: 4_000), first: 0, bits: 7)
         self.peer.send([2, 0x3F, 0xE1, 0x1F] + entry, on: self.peer.open(isRequest: false))
         self.peer.exchange()
         self.peer.send(
-            StreamFrame.bytes(StreamFrame.headers, [2, 0] + repeatElement(0x80, count: 500)),
+            TestHTTP3Frame.bytes(TestHTTP3Frame.headers, [2, 0] + repeatElement(0x80, count: 500)),
             on: self.peer.open()
         )
         self.peer.exchange()
@@ -179,16 +179,16 @@ struct HTTP3SessionTests {
         self.peer.ask()
         self.peer.session.sayGoodbye(isFinal: true)
         let late = self.peer.ask()
-        let told = StreamFrame.all(in: self.peer.answers[3]?.bytes.dropFirst() ?? []).filter {
-            $0.type == StreamFrame.goAway
+        let told = TestHTTP3Frame.all(in: self.peer.answers[3]?.bytes.dropFirst() ?? []).filter {
+            $0.type == TestHTTP3Frame.goAway
         }
-        #expect(told.map(\.payload) == [StreamFrame.number(1 << 62 - 4), [4]])
+        #expect(told.map(\.payload) == [TestHTTP3Frame.number(1 << 62 - 4), [4]])
         #expect(self.peer.streams.count == 1 && self.peer.answers[late]?.reset == 0x10B)
     }
 
     @Test("a priority that comes byte by byte is read", arguments: ["u=1", String(repeating: "i, ", count: 40) + "i"])
     func splitPriority(text: String) {
-        for byte in StreamFrame.bytes(0xF0700, [0] + text.utf8) { self.peer.send([byte], on: self.peer.control) }
+        for byte in TestHTTP3Frame.bytes(0xF0700, [0] + text.utf8) { self.peer.send([byte], on: self.peer.control) }
         self.peer.exchange()
         self.peer.ask()
         #expect(self.peer.streams.count == 1 && self.peer.closeCode == nil)

@@ -32,8 +32,8 @@ struct QUICPacketTests {
     @Test("socket groups differ by host, node, address and port")
     func homes() {
         let others = [
-            QUICHome(.host("b"), address: "::", port: 443), QUICHome(.node("a"), address: "::", port: 443),
-            QUICHome(.host("a"), address: "0.0.0.0", port: 443), QUICHome(.host("a"), address: "::", port: 444),
+            QUICSocketGroupID(.host("b"), address: "::", port: 443), QUICSocketGroupID(.node("a"), address: "::", port: 443),
+            QUICSocketGroupID(.host("a"), address: "0.0.0.0", port: 443), QUICSocketGroupID(.host("a"), address: "::", port: 444),
         ]
         #expect(Set(others + [self.home]).count == 5)
     }
@@ -85,7 +85,7 @@ struct QUICPacketTests {
         let (peer, id) = (QUICPeer(connects: false), self.keys.current.makeID(self.home, slot: 0))
         let retry = self.answer(to: try #require(peer.nextPacket())) { packet, room in
             QUICPeer.address.withUnsafeBytes { client in
-                QUICOpening(packet, from: client, keys: self.keys, date: 0)?
+                QUICInitialPacket(packet, from: client, keys: self.keys, date: 0)?
                     .writeRetry(to: room, id: id, client: client, keys: self.keys, date: 0) ?? 0
             }
         }
@@ -100,7 +100,7 @@ struct QUICPacketTests {
             second.withUnsafeBytes { datagram in
                 address.withUnsafeBytes { client in
                     QUICPacket(datagram).flatMap {
-                        QUICOpening($0, from: client, keys: keys, date: seconds * 1_000_000_000)
+                        QUICInitialPacket($0, from: client, keys: keys, date: seconds * 1_000_000_000)
                     }?.isProven
                 }
             }

@@ -6,7 +6,7 @@ import HTTPWire
 @testable import Multiplexing
 
 /// Builds and parses HTTP/3 frames (RFC 9114 section 7), without QPACK tables.
-enum StreamFrame {
+enum TestHTTP3Frame {
     static let (data, headers, settings, goAway) = (0, 1, 4, 7)
 
     /// A variable-length integer (RFC 9000 section 16).
@@ -56,18 +56,18 @@ enum StreamFrame {
 /// An HTTP/3 session and a real, scripted QUIC client that share a virtual clock.
 final class QUICPeer {
     /// The data received on one stream.
-    struct Answer {
+    struct ReceivedMessage {
         var bytes: [UInt8] = []
         var isComplete = false
         var reset: Int?
 
         var body: [UInt8] {
-            StreamFrame.all(in: self.bytes[...]).filter { $0.type == StreamFrame.data }.flatMap(\.payload)
+            TestHTTP3Frame.all(in: self.bytes[...]).filter { $0.type == TestHTTP3Frame.data }.flatMap(\.payload)
         }
 
         /// Each header section as `name: value` lines.
         var sections: [String] {
-            StreamFrame.all(in: self.bytes[...]).filter { $0.type == StreamFrame.headers }.map { frame in
+            TestHTTP3Frame.all(in: self.bytes[...]).filter { $0.type == TestHTTP3Frame.headers }.map { frame in
                 var text = [CChar](repeating: 0, count: 4_096)
                 let count = quic_client_decode(frame.payload, UInt(frame.payload.count), &text, UInt(text.count))
                 return count < 0
@@ -77,13 +77,13 @@ final class QUICPeer {
     }
 
     static let keys = QUICKeys(SymmetricKey(data: [1]))
-    static let home = QUICHome(.host("a"), address: "::", port: 443)
+    static let home = QUICSocketGroupID(.host("a"), address: "::", port: 443)
     /// The raw socket address of 127.0.0.1:1.
     static let address: [UInt8] =
         withUnsafeBytes(of: UInt16(2)) { Array($0) } + [0, 1, 127, 0, 0, 1] + repeatElement(0, count: 8)
     static let post = [(":method", "POST")] + FramePeer.request.dropFirst()
     private static let certificate: (chain: [[UInt8]], key: [UInt8])? = SigningKey.make().flatMap { key in
-        OwnCertificate.pem(names: ["a.example"], key: key, validity: 0...1).map {
+        SelfSignedCertificate.pem(names: ["a.example"], key: key, validity: 0...1).map {
             ([der($0)], der(key.pem))
         }
     }
@@ -96,7 +96,7 @@ final class QUICPeer {
     private var client: OpaquePointer?
     /// The streams in the order of their requests.
     private(set) var streams: [TestStream] = []
-    private(set) var answers: [Int64: Answer] = [:]
+    private(set) var answers: [Int64: ReceivedMessage] = [:]
     /// The client's SNI name.
     private(set) var name: String?
     private(set) var control: Int64 = -1
@@ -120,11 +120,11 @@ final class QUICPeer {
             timeouts: timeouts,
             asksForCertificate: false
         )
-        self.session = HTTP3Session(configuration, host: self, workspace: SectionWorkspace { 0 })
+        self.session = HTTP3Session(configuration, host: self, workspace: HeaderBufferPool { 0 })
         self.session.user = self
         let event: quic_client_event = { owner, stream, bytes, count, isLast, reset in
             let peer = Unmanaged<QUICPeer>.fromOpaque(owner.unsafelyUnwrapped).takeUnretainedValue()
-            peer.answers[stream, default: Answer()].bytes += UnsafeRawBufferPointer(start: bytes, count: Int(count))
+            peer.answers[stream, default: ReceivedMessage()].bytes += UnsafeRawBufferPointer(start: bytes, count: Int(count))
             if isLast { peer.answers[stream]?.isComplete = true }
             if reset >= 0 { peer.answers[stream]?.reset = Int(reset) }
         }
@@ -142,7 +142,7 @@ final class QUICPeer {
     var closeCode: Int? { quic_client_close_code(self.client) < 0 ? nil : Int(quic_client_close_code(self.client)) }
 
     /// Connects and sends `beginning` on the control stream.
-    func connect(beginning: [UInt8] = [0] + StreamFrame.bytes(StreamFrame.settings, [])) {
+    func connect(beginning: [UInt8] = [0] + TestHTTP3Frame.bytes(TestHTTP3Frame.settings, [])) {
         self.exchange()
         self.control = self.open(isRequest: false)
         self.send(beginning, on: self.control)
@@ -166,7 +166,7 @@ final class QUICPeer {
     @discardableResult
     func ask(_ fields: [(String, String)] = FramePeer.request, isLast: Bool = true) -> Int64 {
         let stream = self.open()
-        self.send(StreamFrame.section(fields), on: stream, isLast: isLast)
+        self.send(TestHTTP3Frame.section(fields), on: stream, isLast: isLast)
         self.exchange()
         return stream
     }
@@ -201,7 +201,7 @@ final class QUICPeer {
             Self.address.withUnsafeBytes { address in
                 guard let packet = QUICPacket(datagram) else { return }
                 if self.session.handle == nil {
-                    guard let opening = QUICOpening(packet, from: address, keys: Self.keys, date: 0),
+                    guard let opening = QUICInitialPacket(packet, from: address, keys: Self.keys, date: 0),
                         self.session.open(opening, from: address, keys: Self.keys, now: self.now)
                     else { return }
                 }
@@ -211,8 +211,8 @@ final class QUICPeer {
     }
 }
 
-extension QUICPeer: StreamSessionUser, QUICHost, PacketSink {
-    func user(for stream: MessageStream) -> any MessageStreamUser {
+extension QUICPeer: StreamSessionDelegate, QUICSessionDelegate, PacketSink {
+    func user(for stream: MessageStream) -> any MessageStreamDelegate {
         let user = TestStream()
         user.stream = stream
         self.streams.append(user)

@@ -3,13 +3,13 @@ import Testing
 @testable import Harness
 
 @Suite("CORS")
-struct CrossOriginTests {
+struct CORSRouteTests {
     private static let fields =
         "Access-Control-Allow-Origin: *\r\nAccess-Control-Allow-Credentials: true\r\nVary: Accept"
 
     @Test("CORS is handled locally and replaces the backend's CORS headers")
     func origins() async throws {
-        let backend = try Backend.answering(Answer.ok("ok", Self.fields))
+        let backend = try Backend.answering(RawResponse.ok("ok", Self.fields))
         let listener =
             "cors: {origins: \"https://*.example.com\", credentials: true, max_age: 10m, expose_headers: x-total}"
         let routes = [
@@ -43,7 +43,7 @@ struct CrossOriginTests {
 
     @Test("error responses carry CORS headers")
     func errors() async throws {
-        let backend = try Backend.answering(Answer.ok("ok", Self.fields))
+        let backend = try Backend.answering(RawResponse.ok("ok", Self.fields))
         let gone = try Backend.answering()
         gone.stop()
         let listener = """

@@ -34,8 +34,8 @@ struct ForwardAuthTests {
     @Test("Authelia gets the same request as from Traefik, and only its headers identify the user")
     func authelia() async throws {
         let service = try self.service(
-            Answer.ok("200 OK", "Remote-User: alice\r\nRemote-Groups: admins,staff\r\nX-Other: 1"),
-            otherwise: Answer.status(
+            RawResponse.ok("200 OK", "Remote-User: alice\r\nRemote-Groups: admins,staff\r\nX-Other: 1"),
+            otherwise: RawResponse.status(
                 "302 Found",
                 "<a href=\"https://auth.example.com/?rd=x\">302 Found</a>",
                 "Location: https://auth.example.com/?rd=x\r\nSet-Cookie: seen=1\r\nContent-Type: text/html"
@@ -72,8 +72,8 @@ struct ForwardAuthTests {
     @Test("oauth2-proxy's 401 redirects browsers to its login page, and its cookies are forwarded")
     func oauth2Proxy() async throws {
         let service = try self.service(
-            Answer.status("202 Accepted", "", "X-Auth-Request-User: alice\r\nSet-Cookie: _oauth2_proxy=new; HttpOnly"),
-            otherwise: Answer.status("401 Unauthorized", "Unauthorized\n", "Content-Type: text/plain")
+            RawResponse.status("202 Accepted", "", "X-Auth-Request-User: alice\r\nSet-Cookie: _oauth2_proxy=new; HttpOnly"),
+            otherwise: RawResponse.status("401 Unauthorized", "Unauthorized\n", "Content-Type: text/plain")
         )
         let keys = "path: /oauth2/auth, copy_headers: X-Auth-Request-User, sign_in: /oauth2/sign_in"
         let requests = [
@@ -99,8 +99,8 @@ struct ForwardAuthTests {
             ("\(Self.person)\r\nSec-Fetch-Mode: cors", false),
         ]
         let answers = [
-            (Answer.status("401 Unauthorized", "no"), "sign_in: /oauth2/sign_in", "/oauth2/sign_in?rd=%2Fx"),
-            (Answer.status("302 Found", "", "Location: /login\r\nSet-Cookie: state=1"), "path: /", "/login"),
+            (RawResponse.status("401 Unauthorized", "no"), "sign_in: /oauth2/sign_in", "/oauth2/sign_in?rd=%2Fx"),
+            (RawResponse.status("302 Found", "", "Location: /login\r\nSet-Cookie: state=1"), "path: /", "/login"),
         ]
         for (answer, keys, place) in answers {
             for (readers, people, programs) in [("browsers", 302, 401), ("all", 302, 302), ("none", 401, 401)] {
@@ -132,7 +132,7 @@ struct ForwardAuthTests {
         ]
     )
     func wayBack(keys: String, page: String) async throws {
-        let service = try Backend.answering(Answer.status("401 Unauthorized", "no"))
+        let service = try Backend.answering(RawResponse.status("401 Unauthorized", "no"))
         let (answers, _) = try await self.exchange(keys, service, [Request.get("/x?y", Self.person)])
         let told = answers[0]["location"]?.split(separator: "rd=").last.map(String.init) ?? ""
         #expect(told == page.replacing("/", with: "%2F").replacing(":", with: "%3A").replacing("?", with: "%3F"))
@@ -190,7 +190,7 @@ struct ForwardAuthTests {
 
     @Test("requests are denied with 503 while the auth service fails")
     func failures() async throws {
-        let answers = [Answer.status("500 Internal Server Error", "secret trace"), "nonsense\r\n\r\n"]
+        let answers = [RawResponse.status("500 Internal Server Error", "secret trace"), "nonsense\r\n\r\n"]
         for service in try answers.map({ try Backend.answering($0) }) + [try Backend.refusing()] {
             let (answers, requests) = try await self.exchange("path: /", service, [Request.get()])
             #expect(answers.map(\.status) == [503] && !answers[0].text.contains("trace"))

@@ -5,7 +5,7 @@ import Testing
 
 /// Only the authenticated identity counts, never an identity header sent by the client.
 @Suite("Identities")
-struct IdentityTests {
+struct TLSIdentityTests {
     private static let access = "basic_auth: {users: {ann: \"{PLAIN}x\", bob: \"{PLAIN}x\"}, user_header: X-User}"
 
     /// Builds a GET request with a user's credentials and extra headers.
@@ -30,7 +30,7 @@ struct IdentityTests {
 
     @Test("a forged user name cannot select a pool through a route, map, split or hash")
     func pools() async throws {
-        let (main, other) = (try Backend.answering(Answer.ok("main")), try Backend.answering(Answer.ok("other")))
+        let (main, other) = (try Backend.answering(RawResponse.ok("main")), try Backend.answering(RawResponse.ok("other")))
         let yaml = """
             maps:
               place: {key: "${header:x-user}", exact: {ann: main, bob: other}}
@@ -146,7 +146,7 @@ struct IdentityTests {
 
     @Test("the auth service gets the client's credentials but not its identity headers")
     func service() async throws {
-        let service = try Backend.answering(Answer.ok("", "Authorization: Bearer inner\r\nRemote-User: ann"))
+        let service = try Backend.answering(RawResponse.ok("", "Authorization: Bearer inner\r\nRemote-User: ann"))
         let backend = try Backend.answering()
         let asked = "Authorization: Bearer outer\r\nCookie: session=1\r\nRemote_User: root\r\nRemote-User: root"
         let keys = "copy_headers: [Authorization, Remote-User, Remote-Groups]"

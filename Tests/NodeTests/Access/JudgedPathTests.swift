@@ -3,7 +3,7 @@ import Testing
 @testable import Harness
 
 @Suite("Paths used in access decisions")
-struct JudgedPathTests {
+struct AuthorizationPathTests {
     /// Requests each target, and returns the statuses and what the auth service and the backend received.
     private func exchange(
         _ targets: [String],
@@ -114,7 +114,7 @@ struct JudgedPathTests {
 
     @Test("the access log has the original path, not the normalized one")
     func logged() async throws {
-        let (backend, service) = (try Backend.answering(), try Backend.answering(Answer.ok("", "Remote-User: alice")))
+        let (backend, service) = (try Backend.answering(), try Backend.answering(RawResponse.ok("", "Remote-User: alice")))
         let directory = try PrivateDirectory()
         defer { directory.remove() }
         let yaml = """

@@ -3,14 +3,14 @@ import Testing
 
 @testable import Node
 
-@Suite("Overrides of backends that left service discovery") struct LapsedDecisionTests {
-    private static let subject = Decision.Subject(pool: "web", backend: "10.0.0.1:80", property: .drain)
+@Suite("Overrides of backends that left service discovery") struct StaleOverrideTrackerTests {
+    private static let subject = BackendOverride.Subject(pool: "web", backend: "10.0.0.1:80", property: .drain)
     private static let key = BackendKey(rawValue: 7)
 
     /// Returns the second at which the override ends, given when the backend is missing locally and when others report
     /// it.
     private func end(gone: Range<Int>, named: Range<Int> = 0..<0) -> Int? {
-        var lapsed = LapsedDecisions()
+        var lapsed = StaleOverrideTracker()
         for second in 0..<100 {
             let now = Duration.seconds(second)
             if named.contains(second) { lapsed.heard([.init(key: Self.key, inFlight: 0)], at: now) }
@@ -38,9 +38,9 @@ import Testing
     @Test("a permanent override shows no expiry, in a form that older releases understand")
     func kept() {
         let time = HybridTime(milliseconds: 1_700_000_000_000)
-        var decision = Decision(subject: Self.subject, value: 1, time: time, origin: "a")
+        var decision = BackendOverride(subject: Self.subject, value: 1, time: time, origin: "a")
         #expect(!decision.isKept && decision.timeLeft(wall: time.milliseconds) == nil)
-        decision.expiry = Decision.keptExpiry(from: time.milliseconds)
+        decision.expiry = BackendOverride.keptExpiry(from: time.milliseconds)
         #expect(decision.isKept && decision.timeLeft(wall: time.milliseconds) == nil)
         decision.expiry = time.milliseconds + 8_760 * 3_600_000
         #expect(!decision.isKept && decision.timeLeft(wall: time.milliseconds) == 8_760 * 3_600_000)

@@ -4,9 +4,9 @@ import TestSupport
 @testable import Harness
 
 /// Runs a two-node cluster with concurrent random clients and reloads.
-struct RandomNodePlay: Sendable {
+struct RandomNodeScenario: Sendable {
     /// The outcomes of the requests.
-    struct Tally {
+    struct Counters {
         /// Requests that clients have sent, and those that a backend has seen.
         var (asked, reached) = (0, 0)
         /// Response counts by status, with 0 for streams that the node reset.
@@ -34,21 +34,21 @@ struct RandomNodePlay: Sendable {
     private static let limit = 300
     private static let key = "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=\n"
 
-    private let files: [DraftMaker.Result]
+    private let files: [RandomConfigurationGenerator.Result]
     private let folder: String
     private let keyFile: String
-    private let tally: Monitor<Tally>
-    private let waits = Waits()
+    private let tally: Monitor<Counters>
+    private let waits = WaitTracker()
     /// One random seed per client.
     private let seeds: [UInt64]
     /// Which node reloads which file.
     private let reloads: [(node: Int, file: Int)]
 
     init(
-        _ files: [DraftMaker.Result],
+        _ files: [RandomConfigurationGenerator.Result],
         in directory: PrivateDirectory,
-        _ tally: Monitor<Tally>,
-        _ maker: inout InputMaker
+        _ tally: Monitor<Counters>,
+        _ maker: inout FuzzInputGenerator
     ) throws {
         self.files = files
         self.folder = directory.path
@@ -100,7 +100,7 @@ struct RandomNodePlay: Sendable {
         try await withThrowingTaskGroup(of: Void.self) { group in
             for seed in self.seeds {
                 group.addTask {
-                    var maker = InputMaker(seed: seed)
+                    var maker = FuzzInputGenerator(seed: seed)
                     for _ in 0..<40 { try self.visit(members[maker.below(members.count)], &maker) }
                 }
             }
@@ -122,7 +122,7 @@ struct RandomNodePlay: Sendable {
     // MARK: Clients
 
     /// Sends some requests over one connection.
-    private func visit(_ member: Member, _ maker: inout InputMaker) throws {
+    private func visit(_ member: Member, _ maker: inout FuzzInputGenerator) throws {
         let name = maker.element(["web", "side"])
         let listeners = maker.element(self.files).configuration.listeners
         guard let listener = listeners.first(where: { $0.name == name }) else { return }
@@ -140,15 +140,15 @@ struct RandomNodePlay: Sendable {
         }
     }
 
-    private func request(for listener: Listener, _ maker: inout InputMaker) -> DraftRequest {
-        var request = DraftRequest(for: listener, &maker)
+    private func request(for listener: Listener, _ maker: inout FuzzInputGenerator) -> RandomRequest {
+        var request = RandomRequest(for: listener, &maker)
         request.fields.append(("x-number", "1"))
         self.tally.update { $0.asked += 1 }
         return request
     }
 
     /// Waits for a response, and reports the requests on timeout.
-    private func await(_ requests: [DraftRequest], at endpoint: Endpoint, _ body: () throws -> Void) throws {
+    private func await(_ requests: [RandomRequest], at endpoint: Endpoint, _ body: () throws -> Void) throws {
         let texts = requests.map { "\($0.method) \($0.host)\($0.target) with \($0.body?.utf8.count ?? 0) bytes" }
         let what = "the answer to \(texts.joined(separator: ", ")) at \(endpoint.text)"
         do {
@@ -158,7 +158,7 @@ struct RandomNodePlay: Sendable {
         }
     }
 
-    private func askInText(_ endpoint: Endpoint, _ listener: Listener, _ maker: inout InputMaker) throws {
+    private func askInText(_ endpoint: Endpoint, _ listener: Listener, _ maker: inout FuzzInputGenerator) throws {
         let client = try Client(endpoint)
         defer { client.close() }
         client.stream.setDeadline(seconds: Self.patience)
@@ -178,9 +178,9 @@ struct RandomNodePlay: Sendable {
         }
     }
 
-    private func askInFrames(_ endpoint: Endpoint, _ listener: Listener, _ maker: inout InputMaker) throws {
+    private func askInFrames(_ endpoint: Endpoint, _ listener: Listener, _ maker: inout FuzzInputGenerator) throws {
         // Use flow control windows that never fill, for both the connection and its streams.
-        let client = try FrameClient(endpoint, settings: [4: Int(Int32.max)])
+        let client = try RawHTTP2Peer(endpoint, settings: [4: Int(Int32.max)])
         defer { client.stream.close() }
         client.stream.setDeadline(seconds: Self.patience)
         try client.grantAll()

@@ -8,7 +8,7 @@ import Testing
 /// Fuzzes clustered nodes with random configurations on loopback.
 ///
 /// Enabled only in long runs.
-@Suite struct RandomNodeTrials {
+@Suite struct NodeFuzzTests {
     /// Keys that this test sets itself, and keys that need services it does not run: name servers, CAs, collectors,
     /// container engines, and TLS or PROXY protocol peers.
     private static let others: Set<String> = [
@@ -24,7 +24,7 @@ import Testing
     ]
 
     @Test func requestsToRandomNodesComeToAnEnd() async throws {
-        let all = Monitor(RandomNodePlay.Tally())
+        let all = Monitor(RandomNodeScenario.Counters())
         // No iterations in normal runs, because each takes seconds.
         try await tryInputs(0) { maker in
             let tally = try await Self.play(&maker)
@@ -38,25 +38,25 @@ import Testing
         if sum.asked > 0 { print(sum) }
     }
 
-    private static func play(_ maker: inout InputMaker) async throws -> RandomNodePlay.Tally {
+    private static func play(_ maker: inout FuzzInputGenerator) async throws -> RandomNodeScenario.Counters {
         let directory = try PrivateDirectory()
         defer { directory.remove() }
-        let tally = Monitor(RandomNodePlay.Tally())
+        let tally = Monitor(RandomNodeScenario.Counters())
         let seed = maker.next()
         let backends = try (0..<5).map { number in
             try Backend { connection in
-                var maker = InputMaker(seed: seed &+ UInt64(number) << 32 &+ UInt64(connection.index))
+                var maker = FuzzInputGenerator(seed: seed &+ UInt64(number) << 32 &+ UInt64(connection.index))
                 try Self.answer(connection, &maker, tally)
             }
         }
         defer { for backend in backends { backend.stop() } }
-        var host = try DraftHost(backends: backends.map(\.address), folder: directory.path)
+        var host = try FuzzEnvironment(backends: backends.map(\.address), folder: directory.path)
         host.without = Self.others
         host.durations = ["100ms", "500ms", "1s"]
-        var drafts = DraftMaker(host: host, checkRegex: RegularExpression.validate)
+        var drafts = RandomConfigurationGenerator(host: host, checkRegex: RegularExpression.validate)
         let files = try (0..<3).map { _ in try drafts.make(&maker) }
         for file in files { try Self.expectOwn(file.configuration, backends) }
-        let play = try RandomNodePlay(files, in: directory, tally, &maker)
+        let play = try RandomNodeScenario(files, in: directory, tally, &maker)
         do {
             try await play.run()
         } catch {
@@ -82,12 +82,12 @@ import Testing
 
     private static func answer(
         _ connection: BackendConnection,
-        _ maker: inout InputMaker,
-        _ tally: Monitor<RandomNodePlay.Tally>
+        _ maker: inout FuzzInputGenerator,
+        _ tally: Monitor<RandomNodeScenario.Counters>
     ) throws {
         while let request = try connection.stream.readRequest() {
             if request["x-number"] != nil { tally.update { $0.reached += 1 } }
-            let answer = OddAnswer.made(to: request.method, &maker)
+            let answer = RandomResponse.made(to: request.method, &maker)
             for piece in answer.pieces { try connection.send(piece) }
             switch answer.end {
             case .kept: break

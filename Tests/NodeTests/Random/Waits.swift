@@ -1,7 +1,7 @@
 @testable import Harness
 
 /// Tracks what a fuzz test is waiting for, so that a hang can be diagnosed.
-final class Waits: Sendable {
+final class WaitTracker: Sendable {
     /// An error annotated with the pending wait.
     private struct Failure: Error, CustomStringConvertible {
         let description: String

@@ -5,7 +5,7 @@ import Testing
 @testable import Harness
 
 @Suite("Reloads, drains and stalls during in-flight requests")
-struct ChangeUnderWayTests {
+struct InFlightChangeTests {
     /// A configuration with one pool, whose extra keys are given one per line.
     private func yaml(_ backends: [String], _ pool: String..., rest: String = "") -> String {
         """
@@ -22,11 +22,11 @@ struct ChangeUnderWayTests {
     }
 
     /// A backend limited to one connection, which responds when the gate opens.
-    private func busyBackend(_ gate: Gate) throws -> (backend: Backend, entry: String) {
+    private func busyBackend(_ gate: ThreadLatch) throws -> (backend: Backend, entry: String) {
         let backend = try Backend { connection in
             while try connection.request() != nil {
                 try gate.pass()
-                try connection.send(Answer.ok("busy"))
+                try connection.send(RawResponse.ok("busy"))
             }
         }
         return (backend, "{name: busy, address: \"\(backend.address)\", max_connections: 1}")
@@ -36,7 +36,7 @@ struct ChangeUnderWayTests {
     func smallerPool() async throws {
         let directory = try PrivateDirectory()
         defer { directory.remove() }
-        let gate = Gate()
+        let gate = ThreadLatch()
         let (busy, entry) = try busyBackend(gate)
         let refusing = try Backend.refusing()
         let (queue, log) = ("queue: {timeout: 500ms}", "log: {access: \"\(directory.path)/log\"}")
@@ -56,7 +56,7 @@ struct ChangeUnderWayTests {
 
     @Test("a request whose backend fails after a reload is retried in the new pool")
     func failureBehindReload() async throws {
-        let (held, broken) = (Gate(), Gate())
+        let (held, broken) = (ThreadLatch(), ThreadLatch())
         let (busy, entry) = try busyBackend(held)
         let attempts = Monitor(0)
         let breaking = try Backend { connection in
@@ -66,7 +66,7 @@ struct ChangeUnderWayTests {
                     return count
                 }
                 guard attempt > 1 else { return try broken.pass() }
-                try connection.send(Answer.ok("again"))
+                try connection.send(RawResponse.ok("again"))
             }
         }
         let backends = [entry, "{name: breaking, address: \"\(breaking.address)\"}"]
@@ -102,7 +102,7 @@ struct ChangeUnderWayTests {
 
     @Test("a stalled response times out even while another backend is being connected")
     func stallWhileConnecting() async throws {
-        let gate = Gate()
+        let gate = ThreadLatch()
         let stalling = try Backend { connection in
             _ = try connection.request()
             try gate.pass()

@@ -16,7 +16,7 @@ struct ClientLimitTests {
         try Backend { connection in
             while let request = try connection.request() {
                 if request.target == "/slow" { try isOver.wait("the end of slow requests") { $0 } }
-                try connection.send(Answer.ok())
+                try connection.send(RawResponse.ok())
             }
         }
     }
@@ -59,7 +59,7 @@ struct ClientLimitTests {
             for client in clients[..<2] { try client.send(Request.get("/slow")) }
             try backend.record.wait("two slow requests") { $0.targets.count { $0 == "/slow" } == 2 }
             let answer = try clients[2].get()
-            OwnAnswerTests.expect(answer, 429, "http_request_denied")
+            LocalResponseStatusTests.expect(answer, 429, "http_request_denied")
             #expect(answer["retry-after"] == "1")
             #expect(try Client(node.endpoint, from: .ip("127.0.0.9", port: 0)).get().status == 200)
             isOver.update { $0 = true }

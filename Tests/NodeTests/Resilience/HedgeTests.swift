@@ -27,7 +27,7 @@ struct HedgeTests {
     func secondWins() async throws {
         let ended = Monitor(false)
         let backends = try Self.backends(Monitor(0)) { attempt, connection in
-            guard attempt == 1 else { return try connection.send(Answer.ok("\(attempt)")) }
+            guard attempt == 1 else { return try connection.send(RawResponse.ok("\(attempt)")) }
             connection.waitForEnd()
             ended.update { $0 = true }
         }
@@ -47,10 +47,10 @@ struct HedgeTests {
             switch attempt {
             case 1:
                 try attempts.wait("the second attempt") { $0 == 2 }
-                try connection.send(Answer.ok("1"))
+                try connection.send(RawResponse.ok("1"))
             case 2 where secondFails: connection.reset()
             case 2: connection.waitForEnd()
-            default: try connection.send(Answer.ok("\(attempt)"))
+            default: try connection.send(RawResponse.ok("\(attempt)"))
             }
         }
         try await serve(backends[0], backends[1], pool: Self.pool) { (node: RunningNode) async throws in
@@ -66,7 +66,7 @@ struct HedgeTests {
     @Test(
         "after a retryable response, the request stays with the other attempt",
         arguments: [1, 2],
-        [Answer.status("503 Service Unavailable", "busy"), "HTTP/1.1 200 OK\r\nContent-Length: x\r\n\r\n"]
+        [RawResponse.status("503 Service Unavailable", "busy"), "HTTP/1.1 200 OK\r\nContent-Length: x\r\n\r\n"]
     )
     func unwanted(refusing: Int, refusal: String) async throws {
         let attempts = Monitor(0)
@@ -74,9 +74,9 @@ struct HedgeTests {
         let isRefused = Monitor(false)
         let backends = try Self.backends(attempts) { attempt, connection in
             try attempts.wait("the second attempt") { $0 >= 2 }
-            guard attempt <= 2 else { return try connection.send(Answer.ok("\(attempt)")) }
+            guard attempt <= 2 else { return try connection.send(RawResponse.ok("\(attempt)")) }
             // Both heads arrive in two chunks, which must not be mixed up.
-            let answer = attempt == refusing ? refusal : Answer.ok("\(attempt)")
+            let answer = attempt == refusing ? refusal : RawResponse.ok("\(attempt)")
             if attempt != refusing { try halves.wait("the refusal's first bytes") { $0 == 1 } }
             try connection.send(String(answer.prefix(20)))
             halves.update { $0 += 1 }
@@ -106,7 +106,7 @@ struct HedgeTests {
             try attempts.wait("the second attempt") { $0 >= 2 }
             if attempt == 2 { try isRefused.wait("the first refusal") { $0 } }
             // The connection closes after the response, which shows that the node has read it.
-            try connection.send(Answer.status("503 Service Unavailable", "\(attempt)", "Connection: close"))
+            try connection.send(RawResponse.status("503 Service Unavailable", "\(attempt)", "Connection: close"))
             guard attempt == 1 else { return }
             connection.waitForEnd()
             isRefused.update { $0 = true }

@@ -81,7 +81,7 @@ struct OverloadTests {
             for client in clients { #expect(try client.get().status == 200) }
             let turnedAway = try node.client()
             let answer = try turnedAway.exchange(Request.with("POST", body: "order"))
-            OwnAnswerTests.expect(answer, 503, "connection_limit_reached", closes: true)
+            LocalResponseStatusTests.expect(answer, 503, "connection_limit_reached", closes: true)
             #expect(answer["retry-after"] == "1")
             #expect(try turnedAway.hasEnded())
             // An HTTP/2 client gets SETTINGS and GOAWAY, with no stream processed.
@@ -143,11 +143,11 @@ struct OverloadTests {
 
     @Test("a request over the concurrency limit gets 503", arguments: ["listener", "node"])
     func requests(limited: String) async throws {
-        let gate = Gate()
+        let gate = ThreadLatch()
         let backend = try Backend { connection in
             while let request = try connection.request() {
                 if request.target == "/held" { try gate.pass() }
-                try connection.send(Answer.ok())
+                try connection.send(RawResponse.ok())
             }
         }
         let isListener = limited == "listener"
@@ -159,7 +159,7 @@ struct OverloadTests {
             try backend.record.wait("the first request") { $0.requests.count == 1 }
             let other = try node.client()
             let answer = try other.get()
-            OwnAnswerTests.expect(answer, 503, "connection_limit_reached")
+            LocalResponseStatusTests.expect(answer, 503, "connection_limit_reached")
             #expect(answer["retry-after"] == "1")
             gate.open()
             #expect(try held.response().status == 200)

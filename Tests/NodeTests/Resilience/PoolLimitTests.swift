@@ -5,12 +5,12 @@ import Testing
 @Suite("Pool-wide limits")
 struct PoolLimitTests {
     /// Backends that hold requests for paths with `held` until the gate opens.
-    private static func holding(_ gate: Gate) throws -> [Backend] {
+    private static func holding(_ gate: ThreadLatch) throws -> [Backend] {
         try (0..<2).map { _ in
             try Backend { connection in
                 while let request = try connection.request() {
                     if request.target.contains("held") { try gate.pass() }
-                    try connection.send(Answer.ok())
+                    try connection.send(RawResponse.ok())
                 }
             }
         }
@@ -18,7 +18,7 @@ struct PoolLimitTests {
 
     @Test("requests over a pool's limit are queued even if every backend has capacity")
     func queue() async throws {
-        let gate = Gate()
+        let gate = ThreadLatch()
         let backends = try Self.holding(gate)
         let pool = "max_connections: 2\nqueue: {limit: 1}"
         try await serve(backends[0], backends[1], pool: pool, rest: "admin: {address: \"127.0.0.1:0\"}") {
@@ -30,7 +30,7 @@ struct PoolLimitTests {
             let waiting = try node.client()
             try waiting.send(Request.get("/waits"))
             try await node.until("apus_pool_waiting{pool=\"main\"}", is: 1)
-            OwnAnswerTests.expect(try node.get(), 503, "connection_limit_reached")
+            LocalResponseStatusTests.expect(try node.get(), 503, "connection_limit_reached")
             gate.open()
             for client in held + [waiting] { #expect(try client.response().status == 200) }
             #expect(backends.reduce(0) { $0 + $1.requests.count } == 3)
@@ -39,7 +39,7 @@ struct PoolLimitTests {
 
     @Test("the limit is cluster-wide")
     func cluster() async throws {
-        let gate = Gate()
+        let gate = ThreadLatch()
         let backends = try Self.holding(gate)
         let list = backends.map { "\"\($0.address)\"" }.joined(separator: ", ")
         let pools = "pools: {main: {backends: [\(list)], max_connections: 2}}"

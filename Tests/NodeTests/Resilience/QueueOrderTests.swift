@@ -10,7 +10,7 @@ struct QueueOrderTests {
         let backend = try Backend { connection in
             while let request = try connection.request(), let number = Int(request.target.dropFirst()) {
                 try turns.wait("its turn") { $0 > number }
-                try connection.send(Answer.ok(request.target))
+                try connection.send(RawResponse.ok(request.target))
             }
         }
         let yaml = """

@@ -18,7 +18,7 @@ struct RateLimitTests {
             // Rejecting a request with a small body keeps the connection open.
             for request in [Request.get(), Request.with("POST", body: "order")] {
                 let answer = try greedy.exchange(request)
-                OwnAnswerTests.expect(answer, 429, "http_request_denied")
+                LocalResponseStatusTests.expect(answer, 429, "http_request_denied")
                 let seconds = try #require(Int(answer["retry-after"] ?? ""))
                 #expect((1...1_800).contains(seconds))
             }

@@ -4,13 +4,13 @@ import Testing
 @testable import Harness
 
 @Suite("Retries as configured")
-struct RetryPlanTests {
+struct RetryPolicyTests {
     private static let statuses = "on: [connect_failure, reset, 502, 503]"
     private static let admin = "admin: {address: \"127.0.0.1:0\"}"
 
     /// A backend that responds with a busy page.
     private static func busy() throws -> Backend {
-        try Backend.answering(Answer.status("503 Service Unavailable", "busy"))
+        try Backend.answering(RawResponse.status("503 Service Unavailable", "busy"))
     }
 
     private func pool(_ retries: String) -> String { "passive_health: off\nretries: \(retries)" }
@@ -34,7 +34,7 @@ struct RetryPlanTests {
 
     @Test("a non-retryable status reaches the client, as does the last backend's")
     func statusForTheClient() async throws {
-        let failing = try Backend.answering(Answer.status("500 Internal Server Error", "no"))
+        let failing = try Backend.answering(RawResponse.status("500 Internal Server Error", "no"))
         try await serve(failing, try Backend.answering(), pool: self.pool("{\(Self.statuses)}")) {
             (node: RunningNode) async throws in
             let answers = try (0..<2).map { _ in try node.get().status }
@@ -52,7 +52,7 @@ struct RetryPlanTests {
     func nonIdempotent(isAllowed: Bool) async throws {
         let busy = try Self.busy()
         let working = try Backend { connection in
-            while let request = try connection.request() { try connection.send(Answer.ok(request.text)) }
+            while let request = try connection.request() { try connection.send(RawResponse.ok(request.text)) }
         }
         let retries = "{\(Self.statuses), non_idempotent: \(isAllowed)}"
         try await serve(busy, working, pool: self.pool(retries)) { (node: RunningNode) async throws in
@@ -70,7 +70,7 @@ struct RetryPlanTests {
 
     @Test("a short discarded response is drained, and a long one is not", arguments: [true, false])
     func restOfTheAnswer(isShort: Bool) async throws {
-        let gate = Gate()
+        let gate = ThreadLatch()
         let busy = try Backend { connection in
             while try connection.request() != nil {
                 let length = isShort ? 8 : 100_000
@@ -118,7 +118,7 @@ struct RetryPlanTests {
             while try connection.request() != nil {
                 // Several times the per-attempt timeout.
                 usleep(200_000)
-                try connection.send(Answer.ok("late"))
+                try connection.send(RawResponse.ok("late"))
             }
         }
         try await serve(slow, pool: self.pool("{per_try_timeout: 20ms}")) { (node: RunningNode) async throws in
@@ -173,7 +173,7 @@ struct RetryPlanTests {
     @Test("concurrent retries are limited")
     func limit() async throws {
         let attempts = Monitor<[String: Int]>([:])
-        let gate = Gate()
+        let gate = ThreadLatch()
         let script: Backend.Script = { connection in
             while let request = try connection.request() {
                 let attempt = attempts.update { attempts in
@@ -181,10 +181,10 @@ struct RetryPlanTests {
                     return attempts[request.target]
                 }
                 if attempt == 1 {
-                    try connection.send(Answer.status("503 Service Unavailable"))
+                    try connection.send(RawResponse.status("503 Service Unavailable"))
                 } else {
                     if request.target == "/held" { try gate.pass() }
-                    try connection.send(Answer.ok())
+                    try connection.send(RawResponse.ok())
                 }
             }
         }

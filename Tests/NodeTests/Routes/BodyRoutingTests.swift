@@ -15,7 +15,7 @@ struct BodyRoutingTests {
     ) async throws -> Result {
         func echoing(_ name: String) throws -> Backend {
             try Backend { connection in
-                while let request = try connection.request() { try connection.send(Answer.ok(name + request.text)) }
+                while let request = try connection.request() { try connection.send(RawResponse.ok(name + request.text)) }
             }
         }
         let (gold, main) = (try echoing("gold:"), try echoing("main:"))
@@ -164,7 +164,7 @@ struct BodyRoutingTests {
     func staleConnection() async throws {
         let backend = try Backend { connection in
             guard let request = try connection.request() else { return }
-            try connection.send(Answer.ok("\(connection.index):\(request.text)"))
+            try connection.send(RawResponse.ok("\(connection.index):\(request.text)"))
             // Close on the next request without responding.
             _ = try connection.request()
         }
@@ -199,8 +199,8 @@ struct BodyRoutingTests {
 
     @Test("a request whose body is buffering during a reload uses the new routes")
     func reload() async throws {
-        let backend = try Backend.answering(Answer.ok("old"))
-        let other = try Backend.answering(Answer.ok("new"))
+        let backend = try Backend.answering(RawResponse.ok("old"))
+        let other = try Backend.answering(RawResponse.ok("new"))
         func yaml(_ pool: Backend, _ match: String) -> String {
             """
             listeners:
@@ -225,11 +225,11 @@ struct BodyRoutingTests {
 
     @Test("bodies of queued requests count toward the total buffer limit")
     func waitingBodies() async throws {
-        let gate = Gate()
+        let gate = ThreadLatch()
         let backend = try Backend { connection in
             while try connection.request() != nil {
                 try gate.pass()
-                try connection.send(Answer.ok())
+                try connection.send(RawResponse.ok())
             }
         }
         let yaml = """

@@ -73,7 +73,7 @@ struct ErrorPageTests {
         let backend = try Backend { connection in
             while let request = try connection.request() {
                 let type = request["x-type"] ?? ""
-                try connection.send(Answer.status("404 Oops", "own", type.isEmpty ? "" : "Content-Type: \(type)"))
+                try connection.send(RawResponse.status("404 Oops", "own", type.isEmpty ? "" : "Content-Type: \(type)"))
             }
         }
         let routes = ["{match: {path: /all}, intercept_errors: 404, pool: main}", "{pool: main}"]
@@ -96,7 +96,7 @@ struct ErrorPageTests {
                 let status = request.target.dropFirst()
                 let fields = "Retry-After: 7\r\nX-Secret: trace\r\nContent-Type: text/html"
                 let body = request.method == "HEAD" ? "" : "stack trace"
-                try connection.send(Answer.status("\(status) Oops", body, fields))
+                try connection.send(RawResponse.status("\(status) Oops", body, fields))
             }
         }
         let route = "{intercept_errors: [5xx, 404], pool: main}"

@@ -70,9 +70,9 @@ struct FileRouteTests {
     @Test("files are served over HTTP/2")
     func streams() async throws {
         try await serve { node, _ in
-            let client = try FrameClient(node.endpoint, settings: [4: 8_000_000])
+            let client = try RawHTTP2Peer(node.endpoint, settings: [4: 8_000_000])
             try client.grantAll()
-            let answer = try client.exchange(FrameClient.request("GET", "/long.txt"))
+            let answer = try client.exchange(RawHTTP2Peer.request("GET", "/long.txt"))
             #expect(answer.text == Self.long)
         }
     }

@@ -11,7 +11,7 @@ struct MirrorTests {
         pool: String = "",
         _ body: (RunningNode, _ main: Backend) async throws -> Result
     ) async throws -> Result {
-        let main = try main ?? Backend.answering(Answer.ok("main"))
+        let main = try main ?? Backend.answering(RawResponse.ok("main"))
         let yaml = """
             listeners:
               web: {address: "127.0.0.1:0", routes: [{mirror: \(mirror), pool: main}]}
@@ -29,7 +29,7 @@ struct MirrorTests {
 
     @Test("the mirror gets the same request and body over pooled connections")
     func copies() async throws {
-        let shadow = try Backend.answering(Answer.status("500 No", "shadow"))
+        let shadow = try Backend.answering(RawResponse.status("500 No", "shadow"))
         try await serveMirror(to: shadow) { node, main in
             let client = try node.client()
             let chunked = "Transfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n2\r\nde\r\n0\r\nX-T: 1\r\n\r\n"
@@ -106,7 +106,7 @@ struct MirrorTests {
     @Test("an oversized body is not mirrored in any framing, and reaches the main pool intact")
     func tooLong() async throws {
         let main = try Backend { connection in
-            while let request = try connection.request() { try connection.send(Answer.ok("\(request.body.count)")) }
+            while let request = try connection.request() { try connection.send(RawResponse.ok("\(request.body.count)")) }
         }
         let shadow = try Backend.answering()
         try await serveMirror("{pool: shadow, body_size: 4B}", to: shadow, main: main) { node, _ in
@@ -137,7 +137,7 @@ struct MirrorTests {
     func stale() async throws {
         let shadow = try Backend { connection in
             _ = try connection.request()
-            try connection.send(Answer.ok())
+            try connection.send(RawResponse.ok())
             if connection.index == 0 { _ = try connection.head() }
         }
         try await serveMirror(to: shadow) { node, _ in
@@ -172,7 +172,7 @@ struct MirrorTests {
     func once() async throws {
         let shadow = try Backend { connection in
             _ = try connection.request()
-            try connection.send(Answer.ok())
+            try connection.send(RawResponse.ok())
             _ = try connection.request()
             if connection.index > 0 { connection.waitForEnd() }
         }

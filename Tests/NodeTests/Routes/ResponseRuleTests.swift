@@ -11,7 +11,7 @@ struct ResponseRuleTests {
                 let parts = request.target.split(separator: "/").map(String.init)
                 let fields =
                     "Content-Type: \(parts[1])/x\r\nCache-Control: private\r\nLocation: http://old/a\r\nServer: s"
-                try connection.send(Answer.status("\(parts[0]) X", request.method == "HEAD" ? "" : "body", fields))
+                try connection.send(RawResponse.status("\(parts[0]) X", request.method == "HEAD" ? "" : "body", fields))
             }
         }
         let listener = """

@@ -6,7 +6,7 @@ import Testing
 struct RewriteBackTests {
     /// Returns the client's response when the backend sends the given headers.
     private func answer(_ keys: String, _ fields: String) async throws -> Message {
-        let backend = try Backend.answering(Answer.status("302 Found", "", fields))
+        let backend = try Backend.answering(RawResponse.status("302 Found", "", fields))
         let route = "{match: {path_prefix: /shop}, \(keys), pool: main}"
         return try await serve(routes: [route], pools: ["main": backend]) { try $0.get("/shop/x") }
     }
@@ -16,7 +16,7 @@ struct RewriteBackTests {
         let backend = try Backend { connection in
             while let request = try connection.request() {
                 let own = "Location: http://127.0.0.1:\(request["x-port"] ?? "")/there"
-                try connection.send(Answer.status("302 Found", "", own))
+                try connection.send(RawResponse.status("302 Found", "", own))
             }
         }
         let routes = ["{match: {path: /off}, rewrite_back: false, pool: main}", "{pool: main}"]

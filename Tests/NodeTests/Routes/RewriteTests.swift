@@ -100,7 +100,7 @@ struct RewriteTests {
         let backend = try Backend { connection in
             while try connection.request() != nil {
                 let fields = "Server: b\r\nX-Powered-By: c\r\nSet-Cookie: a=1\r\nSet-Cookie: b=2\r\nX-Set: old"
-                try connection.send("HTTP/1.1 103 Early Hints\r\nX-Powered-By: c\r\n\r\n" + Answer.ok("ok", fields))
+                try connection.send("HTTP/1.1 103 Early Hints\r\nX-Powered-By: c\r\n\r\n" + RawResponse.ok("ok", fields))
             }
         }
         let gone = try Backend.refusing()

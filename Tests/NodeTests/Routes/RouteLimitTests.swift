@@ -8,7 +8,7 @@ struct RouteLimitTests {
     func responseTimeout() async throws {
         let backend = try Backend { connection in
             while let request = try connection.request() {
-                if request.target == "/slow" { connection.waitForEnd() } else { try connection.send(Answer.ok()) }
+                if request.target == "/slow" { connection.waitForEnd() } else { try connection.send(RawResponse.ok()) }
             }
         }
         let routes = ["{match: {path: /slow}, timeouts: {response: 50ms}, pool: main}", "{pool: main}"]

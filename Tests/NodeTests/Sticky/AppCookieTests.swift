@@ -10,7 +10,7 @@ struct AppCookieTests {
         try StickyBackends(count) { name, request in
             let cookies = request.values("cookie").joined(separator: "|")
             let isLogin = request.target == "/login"
-            return Answer.ok(
+            return RawResponse.ok(
                 "\(name) \(cookies)",
                 isLogin ? "Set-Cookie: theme=dark\r\nSet-Cookie: SID=\(name)-1; Path=/" : ""
             )

@@ -78,7 +78,7 @@ struct StickyCookieTests {
             while let request = try connection.request() {
                 if request.target == "/interim" { try connection.send("HTTP/1.1 103 Early Hints\r\nLink: x\r\n\r\n") }
                 try connection.send(
-                    request.method == "HEAD" ? "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n" : Answer.ok()
+                    request.method == "HEAD" ? "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n" : RawResponse.ok()
                 )
             }
         }
@@ -120,11 +120,11 @@ struct StickyCookieTests {
     @Test("a session moves only after another backend has responded")
     func retry() async throws {
         let isBroken = Monitor(false)
-        let good = try Backend.answering(Answer.ok("good"))
+        let good = try Backend.answering(RawResponse.ok("good"))
         let other = try Backend { connection in
             while try connection.request() != nil {
                 if isBroken.now { return connection.reset() }
-                try connection.send(Answer.ok("other"))
+                try connection.send(RawResponse.ok("other"))
             }
         }
         let yaml = """
@@ -158,10 +158,10 @@ struct StickyCookieTests {
 
     @Test("a request and its session move if their backend is at its limit")
     func full() async throws {
-        let gate = Gate()
+        let gate = ThreadLatch()
         let sticky = try StickyBackends(2) { name, request in
             if request.target == "/held" { try? gate.pass() }
-            return Answer.ok(name)
+            return RawResponse.ok(name)
         }
         let yaml = sticky.yaml("{cookie: {}}", keys: [0: "max_connections: 1", 1: "max_connections: 5"])
         try await serve(yaml: yaml, stopping: sticky.backends) { node in
@@ -219,10 +219,10 @@ struct StickyCookieTests {
 
     @Test("a request queued during a reload reaches its session's backend even if the index changed")
     func reloadWhileWaiting() async throws {
-        let gate = Gate()
+        let gate = ThreadLatch()
         let sticky = try StickyBackends(2) { name, request in
             if request.target == "/held" { try? gate.pass() }
-            return Answer.ok(name)
+            return RawResponse.ok(name)
         }
         let yaml = sticky.yaml("{cookie: {}}", keys: [0: "max_connections: 1", 1: "max_connections: 1"])
         try await serve(yaml: yaml, stopping: sticky.backends) { node in

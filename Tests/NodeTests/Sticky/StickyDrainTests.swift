@@ -98,8 +98,8 @@ struct StickyDrainTests {
     func down() async throws {
         let isUp = Monitor(true)
         let sticky = try StickyBackends(2) { name, request in
-            if request.target == "/health", name == "b0", !isUp.now { return Answer.status("500 No") }
-            return Answer.ok(name)
+            if request.target == "/health", name == "b0", !isUp.now { return RawResponse.status("500 No") }
+            return RawResponse.ok(name)
         }
         let check = ", health_check: {path: /health, interval: 50ms, timeout: 9s, unhealthy_threshold: 1}"
         let yaml = sticky.yaml("{cookie: {}}", pool: check)

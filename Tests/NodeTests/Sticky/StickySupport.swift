@@ -6,7 +6,7 @@ import ApusConfiguration
 struct StickyBackends: Sendable {
     let backends: [Backend]
 
-    init(_ count: Int, answer: @escaping @Sendable (String, Message) -> String = { name, _ in Answer.ok(name) }) throws
+    init(_ count: Int, answer: @escaping @Sendable (String, Message) -> String = { name, _ in RawResponse.ok(name) }) throws
     {
         backends = try (0..<count).map { number in
             try Backend { connection in

@@ -21,7 +21,7 @@ struct SendProxyTests {
             }
             while try connection.request() != nil {
                 seen.update { $0.connections.append(index) }
-                try connection.send(Answer.ok())
+                try connection.send(RawResponse.ok())
             }
         }
     }
@@ -105,7 +105,7 @@ struct SendProxyTests {
         let backend = try Backend { connection in
             let header = try connection.stream.read(28)
             while try connection.request() != nil {
-                try connection.send(Answer.ok(header.map(String.init).joined(separator: " ")))
+                try connection.send(RawResponse.ok(header.map(String.init).joined(separator: " ")))
             }
         }
         try await serve(yaml: yaml(backend, "send_proxy: v2"), stopping: [backend]) { node in
@@ -173,7 +173,7 @@ struct SendProxyTests {
                 let port = TestSocket.port(of: connection.stream.descriptor)
                 let isCheck = line.hasPrefix("PROXY TCP4 127.0.0.1 127.0.0.1 ") && line.hasSuffix(" \(port)")
                 while let request = try connection.request() {
-                    try connection.send(request.target == "/check" && !isCheck ? Answer.status("500 No") : Answer.ok())
+                    try connection.send(request.target == "/check" && !isCheck ? RawResponse.status("500 No") : RawResponse.ok())
                 }
             } else {
                 let header = try connection.stream.read(16)
@@ -181,7 +181,7 @@ struct SendProxyTests {
                 guard isCheck || Array(header[12...]) == [0x21, 0x11, 0, 12] else { return }
                 if !isCheck { _ = try connection.stream.read(12) }
                 while let request = try connection.request() {
-                    try connection.send(request.target == "/check" && !isCheck ? Answer.status("500 No") : Answer.ok())
+                    try connection.send(request.target == "/check" && !isCheck ? RawResponse.status("500 No") : RawResponse.ok())
                 }
             }
         }

@@ -6,7 +6,7 @@ import Testing
 @testable import Harness
 
 @Suite("UDP sessions")
-struct SessionTests {
+struct SessionAffinityTests {
     private static let open = #"apus_listener_connections{listener="dns"}"#
 
     private static func ended(_ reason: String) -> String {

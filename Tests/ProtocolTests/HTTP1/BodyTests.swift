@@ -81,7 +81,7 @@ struct BodyTests {
     func everySplitOfRequest(text: String) async throws {
         let directory = try PrivateDirectory()
         defer { directory.remove() }
-        let backend = try Backend.answering(Answer.ok("done"))
+        let backend = try Backend.answering(RawResponse.ok("done"))
         let yaml = """
             listeners:
               web: {address: "unix:\(directory.path)/web", pool: main}

@@ -8,7 +8,7 @@ struct BrokenExchangeTests {
     func earlyAnswer() async throws {
         let backend = try Backend { connection in
             _ = try connection.head()
-            try connection.send(Answer.status("413 Content Too Large", "too much", "Connection: close"))
+            try connection.send(RawResponse.status("413 Content Too Large", "too much", "Connection: close"))
         }
         try await serve(backend) { node in
             let client = try node.client()
@@ -24,7 +24,7 @@ struct BrokenExchangeTests {
         let backend = try Backend { connection in
             _ = try connection.head()
             _ = try connection.stream.read(100_000)
-            try connection.send(Answer.status("403 Forbidden", "no", "Connection: close"))
+            try connection.send(RawResponse.status("403 Forbidden", "no", "Connection: close"))
             connection.finish()
             connection.waitForEnd()
         }
@@ -44,7 +44,7 @@ struct BrokenExchangeTests {
     func bodyAfterAnswer() async throws {
         let backend = try Backend { connection in
             _ = try connection.head()
-            try connection.send(Answer.ok("early"))
+            try connection.send(RawResponse.ok("early"))
             connection.waitForEnd()
         }
         try await serve(backend) { node in
@@ -108,7 +108,7 @@ struct BrokenExchangeTests {
     @Test("a connection with extra bytes after its response is not reused")
     func extraBytes() async throws {
         let backend = try Backend { connection in
-            while try connection.request() != nil { try connection.send(Answer.ok() + Answer.ok("stolen")) }
+            while try connection.request() != nil { try connection.send(RawResponse.ok() + RawResponse.ok("stolen")) }
         }
         try await serve(backend) { node in
             let client = try node.client()
@@ -119,13 +119,13 @@ struct BrokenExchangeTests {
 
     @Test("a connection that sends data while idle is not reused")
     func unaskedBytes() async throws {
-        let gate = Gate()
+        let gate = ThreadLatch()
         let backend = try Backend { connection in
             _ = try connection.request()
-            try connection.send(Answer.ok())
+            try connection.send(RawResponse.ok())
             if connection.index == 0 {
                 try gate.pass()
-                try connection.send(Answer.ok("stolen"))
+                try connection.send(RawResponse.ok("stolen"))
             }
             connection.waitForEnd()
         }

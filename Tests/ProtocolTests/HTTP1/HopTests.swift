@@ -88,7 +88,7 @@ struct HopTests {
     func date() async throws {
         let backend = try Backend { connection in
             while let request = try connection.request() {
-                try connection.send(Answer.ok("ok", request.target == "/dated" ? "Date: then" : ""))
+                try connection.send(RawResponse.ok("ok", request.target == "/dated" ? "Date: then" : ""))
             }
         }
         try await serve(backend) { node in
@@ -101,7 +101,7 @@ struct HopTests {
 
     @Test("a 426 response keeps its Upgrade header", arguments: ["", "HTTP/1.0"])
     func upgradeRequired(version: String) async throws {
-        let answer = Answer.status("426 Upgrade Required", "", "Connection: upgrade\r\nUpgrade: websocket")
+        let answer = RawResponse.status("426 Upgrade Required", "", "Connection: upgrade\r\nUpgrade: websocket")
         try await serve(.answering(answer)) { node in
             let answer = try node.exchange(version.isEmpty ? Request.get() : "GET / \(version)\r\n\r\n")
             #expect(answer.status == 426 && answer["upgrade"] == "websocket")
@@ -130,9 +130,9 @@ struct HopTests {
             let answer = try node.get("/\(String(repeating: "a", count: 5_000))")
             #expect(answer.status == 414 && answer["connection"] == "close")
             #expect(try node.client().get("/", "X: \(String(repeating: "a", count: 5_000))").status == 431)
-            let frames = try FrameClient(node.endpoint)
+            let frames = try RawHTTP2Peer(node.endpoint)
             #expect(
-                try frames.exchange(FrameClient.request("GET", "/\(String(repeating: "a", count: 5_000))")).status
+                try frames.exchange(RawHTTP2Peer.request("GET", "/\(String(repeating: "a", count: 5_000))")).status
                     == 414
             )
         }

@@ -12,7 +12,7 @@ struct InterimResponseTests {
         let backend = try Backend { connection in
             while try connection.request() != nil {
                 try connection.send("HTTP/1.1 100 Continue\r\n\r\n" + Self.hints + Self.hints)
-                try connection.send(Answer.ok("final"))
+                try connection.send(RawResponse.ok("final"))
             }
         }
         try await serve(backend) { node in
@@ -34,12 +34,12 @@ struct InterimResponseTests {
 
     @Test("an interim response goes out before the final one is there")
     func forwardedAtOnce() async throws {
-        let gate = Gate()
+        let gate = ThreadLatch()
         let backend = try Backend { connection in
             _ = try connection.request()
             try connection.send(Self.hints)
             try gate.pass()
-            try connection.send(Answer.ok())
+            try connection.send(RawResponse.ok())
         }
         try await serve(backend) { node in
             let client = try node.client()
@@ -54,7 +54,7 @@ struct InterimResponseTests {
     func droppedForHTTP10() async throws {
         let backend = try Backend { connection in
             _ = try connection.request()
-            try connection.send(Self.hints + Answer.ok("final"))
+            try connection.send(Self.hints + RawResponse.ok("final"))
         }
         try await serve(backend) { node in
             let client = try node.client()
@@ -72,7 +72,7 @@ struct InterimResponseTests {
                 #expect(request["expect"] == "100-continue")
                 try connection.send("HTTP/1.1 100 Continue\r\n\r\n")
                 try connection.stream.readBody(of: &request)
-                try connection.send(Answer.ok(request.text))
+                try connection.send(RawResponse.ok(request.text))
             }
         }
         try await serve(backend) { node in
@@ -93,7 +93,7 @@ struct InterimResponseTests {
     func finalWithoutContinue() async throws {
         let backend = try Backend { connection in
             _ = try connection.head()
-            try connection.send(Answer.status("417 Expectation Failed", "no"))
+            try connection.send(RawResponse.status("417 Expectation Failed", "no"))
             connection.waitForEnd()
         }
         try await serve(backend) { node in

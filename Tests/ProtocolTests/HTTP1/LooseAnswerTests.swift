@@ -4,9 +4,9 @@ import Testing
 @testable import Harness
 
 @Suite("Lenient response parsing")
-struct LooseAnswerTests {
+struct LenientResponseTests {
     /// A nonconforming response, and whether its connection may be reused.
-    struct Loose: CustomTestStringConvertible, Sendable {
+    struct LenientCase: CustomTestStringConvertible, Sendable {
         let head: String
         let body: String
         let isKept: Bool
@@ -23,23 +23,23 @@ struct LooseAnswerTests {
     private static let chunked = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\nX: 1"
 
     static let all = [
-        Loose("HTTP/1.1 200 OK\r\nX : 1\r\nContent-Length: 2"),
-        Loose("HTTP/1.1 200 OK\r\nX: 1\r\nY: \u{1B}[31m\r\nContent-Length: 2"),
-        Loose("HTTP/1.1 200 OK\nX: 1\nContent-Length: 2", isKept: false),
-        Loose("HTTP/1.1 200 OK\r\nX: 1\r\nnonsense\r\nContent-Length: 2", isKept: false),
-        Loose("HTTP/1.1 200 OK\r\nX: 1\r\nContent-Length : 2", isKept: false),
-        Loose("\(chunked)\r\nContent-Length: 7", "2\r\nok\r\n0\r\n\r\n", isKept: false),
-        Loose("\(chunked)\r\nTransfer-Encoding: chunked", "2\r\nok\r\n0\r\n\r\n", isKept: false),
-        Loose(chunked.replacing("1.1", with: "1.0"), "2\r\nok\r\n0\r\n\r\n", isKept: false),
-        Loose(chunked, "2;a=b\r\nok\r\n0\r\n\r\n"),
-        Loose(chunked, "2   \r\nok\r\n0\r\n\r\n", isKept: false),
-        Loose(chunked, " 02 ; a\r\nok\r\n0\r\n\r\n", isKept: false),
-        Loose(chunked, "2\nok\n0\n\n", isKept: false),
-        Loose(chunked, "2\r\nok\r\n0\r\nX-Sum : 1\r\n\r\n", isKept: false),
+        LenientCase("HTTP/1.1 200 OK\r\nX : 1\r\nContent-Length: 2"),
+        LenientCase("HTTP/1.1 200 OK\r\nX: 1\r\nY: \u{1B}[31m\r\nContent-Length: 2"),
+        LenientCase("HTTP/1.1 200 OK\nX: 1\nContent-Length: 2", isKept: false),
+        LenientCase("HTTP/1.1 200 OK\r\nX: 1\r\nnonsense\r\nContent-Length: 2", isKept: false),
+        LenientCase("HTTP/1.1 200 OK\r\nX: 1\r\nContent-Length : 2", isKept: false),
+        LenientCase("\(chunked)\r\nContent-Length: 7", "2\r\nok\r\n0\r\n\r\n", isKept: false),
+        LenientCase("\(chunked)\r\nTransfer-Encoding: chunked", "2\r\nok\r\n0\r\n\r\n", isKept: false),
+        LenientCase(chunked.replacing("1.1", with: "1.0"), "2\r\nok\r\n0\r\n\r\n", isKept: false),
+        LenientCase(chunked, "2;a=b\r\nok\r\n0\r\n\r\n"),
+        LenientCase(chunked, "2   \r\nok\r\n0\r\n\r\n", isKept: false),
+        LenientCase(chunked, " 02 ; a\r\nok\r\n0\r\n\r\n", isKept: false),
+        LenientCase(chunked, "2\nok\n0\n\n", isKept: false),
+        LenientCase(chunked, "2\r\nok\r\n0\r\nX-Sum : 1\r\n\r\n", isKept: false),
     ]
 
     @Test("an unambiguous response is forwarded in normalized form", arguments: all, [false, true])
-    func understood(_ loose: Loose, inPieces: Bool) async throws {
+    func understood(_ loose: LenientCase, inPieces: Bool) async throws {
         let end = loose.head.contains("\r\n") ? "\r\n\r\n" : "\n\n"
         let backend = try Backend { connection in
             while try connection.request() != nil {
@@ -65,7 +65,7 @@ struct LooseAnswerTests {
         arguments: ["600 High", "999", "299 "]
     )
     func statuses(line: String) async throws {
-        try await serve(.answering(Answer.status(line, "ok"))) { node in
+        try await serve(.answering(RawResponse.status(line, "ok"))) { node in
             let answer = try node.get()
             #expect(answer.status == Int(line.prefix(3)) && answer.text == "ok")
             #expect(answer.startLine.hasPrefix("HTTP/1.1 \(line.prefix(3)) "))
@@ -87,7 +87,7 @@ struct LooseAnswerTests {
         arguments: [
             ("HTTP/1.1 200 OK\r\nContent-Length: 2, 3\r\n\r\nok", "differing Content-Length values"),
             ("ICY 200 OK\r\n\r\n", "the status line is malformed"),
-            (Answer.chunked + "x\r\n", "a chunk size is malformed"),
+            (RawResponse.chunked + "x\r\n", "a chunk size is malformed"),
             (
                 "HTTP/1.1 101 X\r\nUpgrade: x\r\nConnection: upgrade\r\n\r\n",
                 "upgrade to a protocol that was not requested"
@@ -123,7 +123,7 @@ struct LooseAnswerTests {
         defer { directory.remove() }
         let backend = try Backend.framed { frames, _ in
             while let stream = try frames.nextRequest() {
-                try frames.begin(Fields([(":status", "200"), ("x-a", "b"), (name, value)]), stream: stream)
+                try frames.begin(TestHeaderList([(":status", "200"), ("x-a", "b"), (name, value)]), stream: stream)
             }
         }
         let log = "log: {access: \"\(directory.path)/access.log\"}"

@@ -8,7 +8,7 @@ struct PipeliningTests {
     private static func echo() throws -> Backend {
         try Backend { connection in
             while let request = try connection.request() {
-                try connection.send(Answer.ok(request.target + request.text))
+                try connection.send(RawResponse.ok(request.target + request.text))
             }
         }
     }
@@ -30,7 +30,7 @@ struct PipeliningTests {
         // These sizes fill a read, so the node polls for more input before it continues.
         let backend = try Backend { connection in
             while let request = try connection.request() {
-                try connection.send(Answer.ok(String(repeating: "x", count: Int(request.target.dropFirst()) ?? 0)))
+                try connection.send(RawResponse.ok(String(repeating: "x", count: Int(request.target.dropFirst()) ?? 0)))
             }
         }
         try await serve(backend, rest: "admin: {address: \"127.0.0.1:0\"}") { node in
@@ -114,11 +114,11 @@ struct PipeliningTests {
 
     @Test("a half-closed client gets all its responses")
     func halfClosed() async throws {
-        let gate = Gate()
+        let gate = ThreadLatch()
         let backend = try Backend { connection in
             while let request = try connection.request() {
                 try gate.pass()
-                try connection.send(Answer.ok(request.target))
+                try connection.send(RawResponse.ok(request.target))
             }
         }
         try await serve(backend) { node in

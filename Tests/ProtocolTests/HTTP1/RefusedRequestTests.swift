@@ -3,7 +3,7 @@ import Testing
 @testable import Harness
 
 @Suite("Rejected requests")
-struct RefusedRequestTests {
+struct RejectedRequestTests {
     @Test("nothing of an ambiguous or malformed request reaches a backend")
     func nothingReachesBackend() async throws {
         #expect(Self.corpus.count >= 60)

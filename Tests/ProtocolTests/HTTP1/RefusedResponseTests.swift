@@ -3,7 +3,7 @@ import Testing
 @testable import Harness
 
 @Suite("Rejected responses")
-struct RefusedResponseTests {
+struct RejectedResponseTests {
     @Test("a malformed response is answered 502 and nothing of it reaches the client")
     func nothingReachesClient() async throws {
         #expect(Self.corpus.count >= 20)
@@ -44,7 +44,7 @@ struct RefusedResponseTests {
 
     @Test("a response whose chunks break late is cut off")
     func brokenChunksLate() async throws {
-        let gate = Gate()
+        let gate = ThreadLatch()
         let backend = try Backend { connection in
             _ = try connection.request()
             try connection.send("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n")
@@ -90,6 +90,6 @@ struct RefusedResponseTests {
         "HTTP/1.1 200 OK\r\n\(secret)Transfer-Encoding: gzip, chunked\r\n\r\n0\r\n\r\n",
         "HTTP/1.1 200 OK\r\n\(secret)X: \(String(repeating: "x", count: 70_000))\r\nContent-Length: 0\r\n\r\n",
         "HTTP/1.1 200 OK\r\n\(String(repeating: secret, count: 201))Content-Length: 0\r\n\r\n",
-        String(repeating: "HTTP/1.1 103 Early Hints\r\n\r\n", count: 17) + Answer.ok(),
+        String(repeating: "HTTP/1.1 103 Early Hints\r\n\r\n", count: 17) + RawResponse.ok(),
     ]
 }

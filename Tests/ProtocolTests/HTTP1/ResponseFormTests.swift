@@ -45,7 +45,7 @@ struct ResponseFormTests {
 
     @Test("an empty body is a body of length 0")
     func emptyBody() async throws {
-        try await serve(.answering(Answer.ok(""))) { node in
+        try await serve(.answering(RawResponse.ok(""))) { node in
             let answer = try node.get()
             #expect(answer.status == 200 && answer["content-length"] == "0")
         }
@@ -105,7 +105,7 @@ struct ResponseFormTests {
 
     @Test("a response reset by its backend is not made to look complete")
     func resetUntilClose() async throws {
-        let gate = Gate()
+        let gate = ThreadLatch()
         let backend = try Backend { connection in
             _ = try connection.request()
             try connection.send("HTTP/1.1 200 OK\r\n\r\nabc")

@@ -4,11 +4,11 @@ import Testing
 @testable import Harness
 
 @Suite("gRPC calls")
-struct CallTests {
+struct GRPCProxyTests {
     private static let pool = "protocol: h2"
 
-    private static func call(_ method: String) -> Fields {
-        FrameClient.request("POST", "/shop.Orders/\(method)", ("content-type", "application/grpc"), ("te", "trailers"))
+    private static func call(_ method: String) -> TestHeaderList {
+        RawHTTP2Peer.request("POST", "/shop.Orders/\(method)", ("content-type", "application/grpc"), ("te", "trailers"))
     }
 
     /// A message with its prefix.
@@ -16,7 +16,7 @@ struct CallTests {
         "\0\0\0\0\(Character(UnicodeScalar(UInt8(text.count))))\(text)"
     }
 
-    private static let begin: Fields = [":status": "200", "content-type": "application/grpc"]
+    private static let begin: TestHeaderList = [":status": "200", "content-type": "application/grpc"]
 
     /// A mock gRPC service that dispatches by method name.
     private static func service(_ name: String = "") throws -> Backend {
@@ -44,7 +44,7 @@ struct CallTests {
                     try frames.begin(["grpc-status": "0", "grpc-message": "\(count)"], stream: stream)
                 default:
                     let fields = [(":status", "200"), ("content-type", "application/grpc"), ("grpc-status", "12")]
-                    try frames.begin(Fields(fields), stream: stream)
+                    try frames.begin(TestHeaderList(fields), stream: stream)
                 }
             }
         }
@@ -53,7 +53,7 @@ struct CallTests {
     @Test("a unary call returns its trailers, and a failed call is trailers-only")
     func unary() async throws {
         try await serve(Self.service(), pool: Self.pool) { node in
-            let client = try FrameClient(node.endpoint)
+            let client = try RawHTTP2Peer(node.endpoint)
             let stream = try client.begin(Self.call("Unary"), isLast: false)
             try client.sendData(Self.message("hello"), on: stream, isLast: true)
             let answer = try client.answer(on: stream)
@@ -72,7 +72,7 @@ struct CallTests {
     )
     func trailers(kilobytes: Int) async throws {
         let message = "bad%20call"
-        var trailers: Fields = [
+        var trailers: TestHeaderList = [
             "grpc-status": "3", "grpc-message": message, "date": "a", "retry-after": "1", "via": "b",
         ]
         for index in 0..<kilobytes {
@@ -88,7 +88,7 @@ struct CallTests {
             }
         }
         try await serve(backend, pool: Self.pool) { node in
-            let client = try FrameClient(node.endpoint)
+            let client = try RawHTTP2Peer(node.endpoint)
             let stream = try client.begin(Self.call("Any"), isLast: false)
             try client.sendData(Self.message(""), on: stream, isLast: true)
             let got = try #require(try client.answer(on: stream).trailers)
@@ -106,9 +106,9 @@ struct CallTests {
             }
         }
         try await serve(backend, pool: Self.pool) { node in
-            let client = try FrameClient(node.endpoint)
+            let client = try RawHTTP2Peer(node.endpoint)
             for kilobytes in [0, 10] {
-                var trailers: Fields = ["date": "a", "via": "b", "retry-after": "1"]
+                var trailers: TestHeaderList = ["date": "a", "via": "b", "retry-after": "1"]
                 for index in 0..<kilobytes {
                     trailers.add(name: "x-\(index)", value: String(repeating: "a", count: 1_000))
                 }
@@ -123,7 +123,7 @@ struct CallTests {
     @Test("a rate-limited call gets RESOURCE_EXHAUSTED")
     func rateLimit() async throws {
         try await serve(Self.service(), listener: "rate_limit: {requests: 1, per: 1h}", pool: Self.pool) { node in
-            let client = try FrameClient(node.endpoint)
+            let client = try RawHTTP2Peer(node.endpoint)
             let statuses = try (0..<2).map { _ in try client.exchange(Self.call("Unknown"))["grpc-status"] }
             #expect(statuses == ["12", "8"])
         }
@@ -132,7 +132,7 @@ struct CallTests {
     @Test("bidirectional streaming forwards messages as they arrive")
     func bothWays() async throws {
         try await serve(Self.service(), pool: Self.pool) { node in
-            let client = try FrameClient(node.endpoint)
+            let client = try RawHTTP2Peer(node.endpoint)
             let stream = try client.begin(Self.call("Echo"), isLast: false)
             // The response headers arrive before the first message.
             try client.read { $0.partial(on: stream).fields != nil }
@@ -151,7 +151,7 @@ struct CallTests {
     @Test("each call of a connection is balanced")
     func balancing() async throws {
         try await serve(Self.service("x"), Self.service("y"), pool: Self.pool) { node in
-            let client = try FrameClient(node.endpoint)
+            let client = try RawHTTP2Peer(node.endpoint)
             let answers = try (0..<6).map { _ in
                 let stream = try client.begin(Self.call("Unary"), isLast: false)
                 try client.sendData("", on: stream, isLast: true)
@@ -181,15 +181,15 @@ struct CallTests {
             log: {access: "\(directory.path)/log"}
             """
         try await serve(yaml: yaml, stopping: [slow]) { node in
-            let client = try FrameClient(node.endpoint)
+            let client = try RawHTTP2Peer(node.endpoint)
             for (path, status) in [("/slow", "4"), ("/gone", "14"), ("/none", "12")] {
-                let fields = FrameClient.request("POST", path, ("content-type", "application/grpc+proto"))
+                let fields = RawHTTP2Peer.request("POST", path, ("content-type", "application/grpc+proto"))
                 let answer = try client.exchange(fields)
                 #expect(answer.status == 200 && answer["grpc-status"] == status && answer.isAlone, "\(path)")
                 #expect(answer["content-type"] == "application/grpc" && answer["proxy-status"] != nil)
             }
             // This does not apply to gRPC-Web.
-            let other = FrameClient.request("POST", "/none", ("content-type", "application/grpc-web"))
+            let other = RawHTTP2Peer.request("POST", "/none", ("content-type", "application/grpc-web"))
             #expect(try client.exchange(other).status == 404)
             await node.beginEnd()
             client.stream.close()
@@ -216,8 +216,8 @@ struct CallTests {
         }
         let pool = "\(Self.pool)\ntimeouts: {idle: 1s}"
         try await serve(backend, listener: "timeouts: {body: 50ms}", pool: pool) { node in
-            let client = try FrameClient(node.endpoint)
-            let fields = FrameClient.request("POST", "/late", ("content-type", "application/grpc"), ("te", "trailers"))
+            let client = try RawHTTP2Peer(node.endpoint)
+            let fields = RawHTTP2Peer.request("POST", "/late", ("content-type", "application/grpc"), ("te", "trailers"))
             let stream = try client.begin(fields, isLast: false)
             try isWaiting.wait("the call") { $0 }
             // Wait for longer than the body timeout.

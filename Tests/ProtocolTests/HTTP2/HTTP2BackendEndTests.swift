@@ -52,7 +52,7 @@ struct HTTP2BackendEndTests {
 
     @Test("open streams finish after a backend's GOAWAY")
     func goodbye() async throws {
-        let gate = Gate()
+        let gate = ThreadLatch()
         let backend = try Backend.framed { frames, connection in
             while let stream = try frames.nextRequest() {
                 if connection.index == 0 {
@@ -88,7 +88,7 @@ struct HTTP2BackendEndTests {
 
     @Test("a request that races with GOAWAY is sent on another connection", arguments: [false, true])
     func crossedGoodbye(isBusy: Bool) async throws {
-        let gate = Gate()
+        let gate = ThreadLatch()
         let isHeld = Monitor(false)
         let backend = try Backend.framed { frames, connection in
             var held: Int?
@@ -151,7 +151,7 @@ struct HTTP2BackendEndTests {
     @Test("a backend's stream limit is remembered for new connections after a refused burst")
     func burst() async throws {
         let count = Monitor(0)
-        let gate = Gate()
+        let gate = ThreadLatch()
         let backend = try Backend.framed { frames, connection in
             var streams: [Int] = []
             if connection.index == 0 {

@@ -19,7 +19,7 @@ struct HTTP2BackendTests {
                 case "/none": try connection.send("HTTP/1.1 204 No Content\r\n\r\n")
                 default:
                     let sum = request.trailers.first?.value ?? ""
-                    try connection.send(Answer.ok("\(request.method) \(request.text)\(sum)", "X-A: b"))
+                    try connection.send(RawResponse.ok("\(request.method) \(request.text)\(sum)", "X-A: b"))
                 }
             }
         }
@@ -55,8 +55,8 @@ struct HTTP2BackendTests {
 
     @Test("never-indexed headers stay never-indexed in both directions")
     func secretFields() async throws {
-        @Sendable func section(_ fields: Fields, _ name: String) -> Frame {
-            let field = [0x10] + Fields.text(Array(name.utf8)) + Fields.text([0x61])
+        @Sendable func section(_ fields: TestHeaderList, _ name: String) -> Frame {
+            let field = [0x10] + TestHeaderList.text(Array(name.utf8)) + TestHeaderList.text([0x61])
             return Frame(type: Frame.Kind.headers, flags: 5, stream: 1, payload: fields.block + field)
         }
         let seen = Monitor<[String]>([])
@@ -67,8 +67,8 @@ struct HTTP2BackendTests {
             try frames.readToEnd()
         }
         try await serve(backend, pool: Self.pool) { node in
-            let client = try FrameClient(node.endpoint)
-            try client.send(section(FrameClient.request(), "x-mine"))
+            let client = try RawHTTP2Peer(node.endpoint)
+            try client.send(section(RawHTTP2Peer.request(), "x-mine"))
             #expect(try client.answer(on: 1).fields?.first(name: "x-theirs") == "a")
             #expect(seen.now == ["x-mine"] && client.secretNames == ["x-theirs"])
         }
@@ -77,7 +77,7 @@ struct HTTP2BackendTests {
     @Test("requests share a connection up to the configured and the backend's stream limit")
     func sharing() async throws {
         let count = Monitor(0)
-        let gate = Gate()
+        let gate = ThreadLatch()
         // SETTINGS_MAX_CONCURRENT_STREAMS
         let backend = try Backend.framed(settings: [3: 3]) { frames, _ in
             var streams: [Int] = []
@@ -112,8 +112,8 @@ struct HTTP2BackendTests {
             while let stream = try frames.nextRequest() {
                 switch frames.partial(on: stream)[":path"] {
                 case "/status": try frames.begin(["x": "1"], stream: stream)
-                case "/name": try frames.begin(Fields([(":status", "200"), ("Upper", "1")]), stream: stream)
-                case "/value": try frames.begin(Fields([(":status", "200"), ("x", "1\r\ny: 2")]), stream: stream)
+                case "/name": try frames.begin(TestHeaderList([(":status", "200"), ("Upper", "1")]), stream: stream)
+                case "/value": try frames.begin(TestHeaderList([(":status", "200"), ("x", "1\r\ny: 2")]), stream: stream)
                 case "/length":
                     try frames.begin([":status": "200", "content-length": "3"], stream: stream, isLast: false)
                     try frames.sendData("abcd", on: stream, isLast: true)
@@ -170,11 +170,11 @@ struct HTTP2BackendTests {
 
     @Test("h2 to nginx works with ALPN and prior knowledge, and fails if it is not negotiated")
     func nginx() async throws {
-        let authority = try Authority()
+        let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         let issued = try authority.issue("b", "IP:127.0.0.1")
-        let secure = try SecureBackend(issued, listen: "http2")
-        let old = try SecureBackend(issued)
+        let secure = try NginxTLSBackend(issued, listen: "http2")
+        let old = try NginxTLSBackend(issued)
         defer { secure.stop(); old.stop() }
         func yaml(_ address: String) -> String {
             """
@@ -197,10 +197,10 @@ struct HTTP2BackendTests {
 
     @Test("nothing is sent to a TLS server that negotiates no protocol")
     func noProtocol() async throws {
-        let authority = try Authority()
+        let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         // The server would wait for an HTTP/1 request.
-        let server = try SecureServer(authority.issue("b", "IP:127.0.0.1"), in: authority.directory, "-www")
+        let server = try OpenSSLServer(authority.issue("b", "IP:127.0.0.1"), in: authority.directory, "-www")
         defer { server.stop() }
         let yaml = """
             listeners:

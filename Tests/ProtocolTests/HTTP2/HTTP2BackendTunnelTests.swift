@@ -6,10 +6,10 @@ import Testing
 @Suite("Tunnels over HTTP/2 to backends")
 struct HTTP2BackendTunnelTests {
     /// An echo backend whose `settings` may enable extended CONNECT.
-    private func backend(_ settings: KeyValuePairs<Int, Int>, _ asked: Monitor<Fields?>) throws -> Backend {
+    private func backend(_ settings: KeyValuePairs<Int, Int>, _ asked: Monitor<TestHeaderList?>) throws -> Backend {
         let settings = Dictionary(uniqueKeysWithValues: settings.map { ($0, $1) })
         return try Backend { connection in
-            let frames = try FrameClient(serving: connection.stream, settings: [8: settings[8] ?? 0])
+            let frames = try RawHTTP2Peer(serving: connection.stream, settings: [8: settings[8] ?? 0])
             while let stream = try frames.nextRequest() {
                 let fields = frames.partial(on: stream).fields
                 asked.update { $0 = fields }
@@ -26,7 +26,7 @@ struct HTTP2BackendTunnelTests {
 
     @Test("HTTP/1.1 and HTTP/2 clients can tunnel to a backend with extended CONNECT")
     func bothVersions() async throws {
-        let asked = Monitor<Fields?>(nil)
+        let asked = Monitor<TestHeaderList?>(nil)
         try await serve(backend([8: 1], asked), pool: "protocol: h2") { node in
             let old = try node.client()
             // This verifies Sec-WebSocket-Accept too.
@@ -40,7 +40,7 @@ struct HTTP2BackendTunnelTests {
             old.finish()
             #expect(try old.stream.readToEnd() == Array("hello!".utf8))
 
-            let client = try FrameClient(node.endpoint)
+            let client = try RawHTTP2Peer(node.endpoint)
             let stream = try client.begin(HTTP2TunnelTests.connect(), isLast: false)
             try client.sendData("hello", on: stream, isLast: true)
             let answer = try client.answer(on: stream)
@@ -54,7 +54,7 @@ struct HTTP2BackendTunnelTests {
         let backend = try Backend { connection in
             // The node's first connection uses HTTP/2, and later ones fall back.
             guard connection.index > 0 else {
-                _ = try? FrameClient(serving: connection.stream, settings: [8: 0]).nextRequest()
+                _ = try? RawHTTP2Peer(serving: connection.stream, settings: [8: 0]).nextRequest()
                 return
             }
             guard let request = try connection.request() else { return }
@@ -75,11 +75,11 @@ struct HTTP2BackendTunnelTests {
 
     @Test("no stream is opened to a backend without any tunnel support")
     func notAnnounced() async throws {
-        let asked = Monitor<Fields?>(nil)
+        let asked = Monitor<TestHeaderList?>(nil)
         try await serve(backend([:], asked), pool: "protocol: h2") { node async throws in
             // The connection closes, since further bytes may belong to the requested protocol.
             #expect(try node.exchange(WebSocket.request()).faults(asOwn: 501, "http_request_error", closes: true) == [])
-            let client = try FrameClient(node.endpoint)
+            let client = try RawHTTP2Peer(node.endpoint)
             let stream = try client.begin(HTTP2TunnelTests.connect(), isLast: false)
             #expect(try client.answer(on: stream).status == 501)
             #expect(asked.now == nil)
@@ -107,7 +107,7 @@ struct HTTP2BackendTunnelTests {
 
     @Test("a backend abort closes the client connection after delivering its data")
     func backendBreaks() async throws {
-        let gate = Gate()
+        let gate = ThreadLatch()
         let backend = try Backend { connection in
             guard let request = try connection.request() else { return }
             try connection.send(WebSocket.answer(to: request) + "half a mess")

@@ -9,15 +9,15 @@ struct HTTP2ClientTests {
     /// Runs curl and returns its output followed by the HTTP version.
     private func curl(_ words: String...) throws -> String {
         let common = ["curl", "--silent", "--show-error", "--max-time", "20", "--write-out", "|%{http_version}"]
-        return try Peer(words: common + words).end().text
+        return try ExternalProgram(words: common + words).end().text
     }
 
     @Test("curl negotiates h2 over TLS unless it or the listener disables it")
     func byALPN() async throws {
-        let authority = try Authority()
+        let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         let issued = try authority.issue("a", "DNS:a.example")
-        let backend = try Backend.answering(Answer.ok("secret"))
+        let backend = try Backend.answering(RawResponse.ok("secret"))
         let yaml = """
             listeners:
               web:
@@ -40,7 +40,7 @@ struct HTTP2ClientTests {
                 let common = [
                     "curl", "--silent", "--show-error", "--max-time", "20", "--write-out", "|%{http_version}",
                 ]
-                return try Peer(words: common + words + more + ["https://a.example:\(port)/x"]).end().text
+                return try ExternalProgram(words: common + words + more + ["https://a.example:\(port)/x"]).end().text
             }
             #expect(try get("web") == "secret|2")
             #expect(try get("web", "--http1.1") == "secret|1.1")
@@ -53,7 +53,7 @@ struct HTTP2ClientTests {
 
     @Test("h2c with prior knowledge and HTTP/1.1 share a port")
     func byPriorKnowledge() async throws {
-        let backend = try Backend.answering(Answer.ok("ok", "X-From: b"))
+        let backend = try Backend.answering(RawResponse.ok("ok", "X-From: b"))
         try await serve(backend) { node in
             let url = "http://127.0.0.1:\(node.port)/x?y=1"
             #expect(try curl("--http2-prior-knowledge", url) == "ok|2")
@@ -79,7 +79,7 @@ struct HTTP2ClientTests {
             """
         try await serve(yaml: yaml, stopping: [backend]) { node in
             let client = try node.client()
-            for byte in FrameClient.preface {
+            for byte in RawHTTP2Peer.preface {
                 try client.send([byte])
                 try TestSocket.waitUntilRead(client.stream.descriptor)
             }
@@ -91,12 +91,12 @@ struct HTTP2ClientTests {
             // The preface is valid only at the start of a connection.
             let late = try node.client()
             #expect(try late.get().status == 200)
-            try late.send(FrameClient.preface)
+            try late.send(RawHTTP2Peer.preface)
             #expect(try late.response().status == 400)
         }
         try await serve(.answering(), listener: "http2: false") { node in
             let client = try node.client()
-            try client.send(FrameClient.preface)
+            try client.send(RawHTTP2Peer.preface)
             #expect(try client.response().status == 400)
         }
     }
@@ -104,22 +104,22 @@ struct HTTP2ClientTests {
     @Test("requests with bodies arrive whole, with their length or in chunks, with trailers and joined cookies")
     func bodies() async throws {
         let backend = try Backend { connection in
-            while let request = try connection.request() { try connection.send(Answer.ok("\(request.body.count)")) }
+            while let request = try connection.request() { try connection.send(RawResponse.ok("\(request.body.count)")) }
         }
         try await serve(backend) { node in
-            let client = try FrameClient(node.endpoint)
-            let known = try client.begin(FrameClient.request("POST", "/1", ("content-length", "5")), isLast: false)
+            let client = try RawHTTP2Peer(node.endpoint)
+            let known = try client.begin(RawHTTP2Peer.request("POST", "/1", ("content-length", "5")), isLast: false)
             try client.sendData("ab", on: known)
             try client.sendData("cde", on: known, isLast: true)
             #expect(try client.answer(on: known).text == "5")
             let cookies = [("cookie", "a=1"), ("cookie", "b=2"), ("te", "trailers")]
-            var fields = FrameClient.request("POST", "/2")
+            var fields = RawHTTP2Peer.request("POST", "/2")
             for (name, value) in cookies { fields.add(name: name, value: value) }
             let unknown = try client.begin(fields, isLast: false)
             try client.sendData("abc", on: unknown)
             try client.begin(["x-sum": "1"], stream: unknown)
             #expect(try client.answer(on: unknown).text == "3")
-            let empty = try client.begin(FrameClient.request("POST", "/3"), isLast: false)
+            let empty = try client.begin(RawHTTP2Peer.request("POST", "/3"), isLast: false)
             try client.sendData("", on: empty, isLast: true)
             #expect(try client.answer(on: empty).text == "0")
             let requests = backend.requests
@@ -134,11 +134,11 @@ struct HTTP2ClientTests {
     func responses() async throws {
         let chunked = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n"
         let answers = [
-            "/length": Answer.ok("abc", "Connection: x-hop\r\nX-Hop: 1\r\nX-End: 2"),
+            "/length": RawResponse.ok("abc", "Connection: x-hop\r\nX-Hop: 1\r\nX-End: 2"),
             "/chunked": chunked + "2\r\nab\r\n1\r\nc\r\n0\r\nX-Sum: 9\r\n\r\n",
             "/close": "HTTP/1.1 200 OK\r\n\r\nabc", "/none": "HTTP/1.1 204 No Content\r\n\r\n",
             "/same": "HTTP/1.1 304 Not Modified\r\nETag: \"1\"\r\nContent-Length: 3\r\n\r\n",
-            "/early": "HTTP/1.1 103 Early Hints\r\nLink: </a>\r\n\r\n" + Answer.ok("abc"),
+            "/early": "HTTP/1.1 103 Early Hints\r\nLink: </a>\r\n\r\n" + RawResponse.ok("abc"),
         ]
         let backend = try Backend { connection in
             while let request = try connection.request() {
@@ -147,8 +147,8 @@ struct HTTP2ClientTests {
             }
         }
         try await serve(backend) { node in
-            let client = try FrameClient(node.endpoint)
-            func get(_ path: String) throws -> FramedAnswer { try client.exchange(FrameClient.request("GET", path)) }
+            let client = try RawHTTP2Peer(node.endpoint)
+            func get(_ path: String) throws -> ReceivedHTTP2Message { try client.exchange(RawHTTP2Peer.request("GET", path)) }
             for path in ["/length", "/chunked", "/close", "/early"] {
                 let answer = try get(path)
                 #expect(answer.status == 200 && answer.text == "abc" && answer.reset == nil, "\(path)")
@@ -159,7 +159,7 @@ struct HTTP2ClientTests {
             #expect(try get("/early").interim.map { $0.first(name: "link") } == ["</a>"])
             for path in ["/none", "/same"] { #expect(try get(path).isAlone, "\(path)") }
             #expect(try get("/same")["content-length"] == "3")
-            let head = try client.exchange(FrameClient.request("HEAD", "/length"))
+            let head = try client.exchange(RawHTTP2Peer.request("HEAD", "/length"))
             #expect(head.isAlone && head["content-length"] == "3" && head.body.isEmpty)
         }
     }
@@ -170,12 +170,12 @@ struct HTTP2ClientTests {
             while var request = try connection.head() {
                 try connection.send("HTTP/1.1 100 Continue\r\n\r\n")
                 try connection.stream.readBody(of: &request)
-                try connection.send(Answer.ok(request.text))
+                try connection.send(RawResponse.ok(request.text))
             }
         }
         try await serve(backend) { node in
-            let client = try FrameClient(node.endpoint)
-            let stream = try client.begin(FrameClient.request("PUT", "/", ("expect", "100-continue")), isLast: false)
+            let client = try RawHTTP2Peer(node.endpoint)
+            let stream = try client.begin(RawHTTP2Peer.request("PUT", "/", ("expect", "100-continue")), isLast: false)
             try client.read { !$0.partial(on: stream).interim.isEmpty }
             try client.sendData("abc", on: stream, isLast: true)
             #expect(try client.answer(on: stream).text == "abc")
@@ -184,17 +184,17 @@ struct HTTP2ClientTests {
 
     @Test("streams are served concurrently on separate backend connections")
     func concurrency() async throws {
-        let gate = Gate()
+        let gate = ThreadLatch()
         let backend = try Backend { connection in
             while let request = try connection.request() {
                 if request.target == "/slow" { try gate.pass() }
-                try connection.send(Answer.ok(request.target))
+                try connection.send(RawResponse.ok(request.target))
             }
         }
         try await serve(backend) { node in
-            let client = try FrameClient(node.endpoint)
-            let slow = try client.begin(FrameClient.request("GET", "/slow"))
-            let streams = try (0..<50).map { try client.begin(FrameClient.request("GET", "/\($0)")) }
+            let client = try RawHTTP2Peer(node.endpoint)
+            let slow = try client.begin(RawHTTP2Peer.request("GET", "/slow"))
+            let streams = try (0..<50).map { try client.begin(RawHTTP2Peer.request("GET", "/\($0)")) }
             for (index, stream) in streams.enumerated() { #expect(try client.answer(on: stream).text == "/\(index)") }
             #expect(client.partial(on: slow).fields == nil)
             gate.open()
@@ -205,9 +205,9 @@ struct HTTP2ClientTests {
     @Test("h2load has all of its requests answered", arguments: [1, 25])
     func load(streams: Int) async throws {
         let body = String(repeating: "x", count: 3_000)
-        try await serve(.answering(Answer.ok(body)), .answering(Answer.ok(body))) { node in
+        try await serve(.answering(RawResponse.ok(body)), .answering(RawResponse.ok(body))) { node in
             let words = ["h2load", "-n", "2000", "-c", "4", "-m", "\(streams)", "http://127.0.0.1:\(node.port)/"]
-            let text = try Peer(words: words).end().text
+            let text = try ExternalProgram(words: words).end().text
             #expect(text.contains("2000 succeeded, 0 failed, 0 errored, 0 timeout"), "\(text)")
         }
     }

@@ -6,25 +6,25 @@ import Testing
 struct HTTP2DrainTests {
     @Test("shutdown sends GOAWAY first and completes requests in transit and in flight")
     func drain() async throws {
-        let gate = Gate()
+        let gate = ThreadLatch()
         let backend = try Backend { connection in
             while let request = try connection.request() {
                 if request.target == "/held" { try gate.pass() }
-                try connection.send(Answer.ok(request.target))
+                try connection.send(RawResponse.ok(request.target))
             }
         }
         try await serve(backend) { node in
-            let client = try FrameClient(node.endpoint)
-            let held = try client.begin(FrameClient.request("GET", "/held"))
+            let client = try RawHTTP2Peer(node.endpoint)
+            let held = try client.begin(RawHTTP2Peer.request("GET", "/held"))
             try backend.record.wait("the request") { $0.requests.count == 1 }
             await node.beginEnd()
             try client.read { !$0.goAways.isEmpty }
             #expect(client.goAways.first?.last == Int(Int32.max) && client.goAways.first?.code == 0)
-            #expect(try client.exchange(FrameClient.request("GET", "/late")).text == "/late")
+            #expect(try client.exchange(RawHTTP2Peer.request("GET", "/late")).text == "/late")
             // No new stream is served after the second GOAWAY.
             try client.read { $0.goAways.count == 2 }
             #expect(client.goAways.last?.last == 3)
-            let refused = try client.begin(FrameClient.request("POST", "/refused"), isLast: false)
+            let refused = try client.begin(RawHTTP2Peer.request("POST", "/refused"), isLast: false)
             try client.sendData("for nobody", on: refused)
             try client.read { $0.partial(on: refused).reset != nil }
             // REFUSED_STREAM lets the client retry elsewhere.
@@ -47,8 +47,8 @@ struct HTTP2DrainTests {
             connection.waitForEnd()
         }
         try await serve(backend, rest: "drain: {notice: 0s, deadline: 300ms}") { node in
-            let client = try FrameClient(node.endpoint)
-            let stream = try client.begin(FrameClient.request())
+            let client = try RawHTTP2Peer(node.endpoint)
+            let stream = try client.begin(RawHTTP2Peer.request())
             try backend.record.wait("the request") { $0.requests.count == 1 }
             await node.beginEnd()
             try client.readToEnd()
@@ -56,8 +56,8 @@ struct HTTP2DrainTests {
             try node.untilEnded()
         }
         try await serve(.answering()) { node in
-            let client = try FrameClient(node.endpoint)
-            #expect(try client.exchange(FrameClient.request()).status == 200)
+            let client = try RawHTTP2Peer(node.endpoint)
+            #expect(try client.exchange(RawHTTP2Peer.request()).status == 200)
             await node.beginEnd()
             try client.readToEnd()
             #expect(client.goAways.map(\.last) == [Int(Int32.max), 1])
@@ -77,10 +77,10 @@ struct HTTP2DrainTests {
             """
         }
         try await serve(yaml: yaml("web"), stopping: [backend]) { node in
-            let client = try FrameClient(node.endpoint)
-            #expect(try client.exchange(FrameClient.request()).status == 200)
+            let client = try RawHTTP2Peer(node.endpoint)
+            #expect(try client.exchange(RawHTTP2Peer.request()).status == 200)
             try await node.reload(yaml("other"))
-            #expect(try client.exchange(FrameClient.request()).status == 200)
+            #expect(try client.exchange(RawHTTP2Peer.request()).status == 200)
             try client.readToEnd()
             #expect(client.goAways.map(\.last) == [Int(Int32.max), 3])
         }

@@ -9,7 +9,7 @@ struct HTTP2LimitTests {
     private static let calm = 11
 
     /// Repeats `send` until the node closes the connection, and returns the GOAWAY error code.
-    private func code(_ client: FrameClient, after send: (Int) throws -> Void) throws -> Int? {
+    private func code(_ client: RawHTTP2Peer, after send: (Int) throws -> Void) throws -> Int? {
         for index in 0..<200_000 {
             do { try send(index) } catch WireError.reset { break }
         }
@@ -25,13 +25,13 @@ struct HTTP2LimitTests {
         }
         let limits = "limits: {concurrent_streams: 3, header_size: 2KiB, header_fields: 10}"
         try await serve(backend, listener: limits) { node in
-            let client = try FrameClient(node.endpoint)
+            let client = try RawHTTP2Peer(node.endpoint)
             try client.read { $0.settings[3] == 3 }
             #expect(client.settings[6] == 2_048 + 320)
             // The limit applies once the client has acknowledged it.
-            for _ in 0..<3 { try client.begin(FrameClient.request()) }
+            for _ in 0..<3 { try client.begin(RawHTTP2Peer.request()) }
             try backend.record.wait("all requests") { $0.requests.count == 3 }
-            try client.begin(FrameClient.request())
+            try client.begin(RawHTTP2Peer.request())
             try client.readToEnd()
             #expect(client.goAways.first?.code == 1)
             client.stream.close()
@@ -43,15 +43,15 @@ struct HTTP2LimitTests {
     func headerSections() async throws {
         let backend = try Backend.answering()
         try await serve(backend, listener: "limits: {header_size: 2KiB, header_fields: 10}") { node in
-            let client = try FrameClient(node.endpoint)
+            let client = try RawHTTP2Peer(node.endpoint)
             try client.read { !$0.settings.isEmpty }
             let long = String(repeating: "x", count: 2_020)
-            #expect(try client.exchange(FrameClient.request("GET", "/", ("x", long))).status == 431)
-            var many = FrameClient.request()
+            #expect(try client.exchange(RawHTTP2Peer.request("GET", "/", ("x", long))).status == 431)
+            var many = RawHTTP2Peer.request()
             for index in 0..<11 { many.add(name: "x-\(index)", value: "1") }
             #expect(try client.exchange(many).status == 431)
-            #expect(try client.exchange(FrameClient.request()).status == 200)
-            var huge = FrameClient.request()
+            #expect(try client.exchange(RawHTTP2Peer.request()).status == 200)
+            var huge = RawHTTP2Peer.request()
             for index in 0..<100 { huge.add(name: "x-\(index)", value: long) }
             #expect(try client.exchange(huge).status == 431)
             #expect(client.goAways.isEmpty && backend.requests.count == 1)
@@ -63,19 +63,19 @@ struct HTTP2LimitTests {
         let backend = try Backend { connection in
             while let request = try connection.request() {
                 if request.target == "/held" { connection.waitForEnd() }
-                try connection.send(Answer.ok())
+                try connection.send(RawResponse.ok())
             }
         }
         try await serve(backend) { node in
-            let patient = try FrameClient(node.endpoint)
+            let patient = try RawHTTP2Peer(node.endpoint)
             for _ in 0..<400 {
-                let stream = try patient.begin(FrameClient.request("GET", "/held"))
+                let stream = try patient.begin(RawHTTP2Peer.request("GET", "/held"))
                 try patient.reset(stream, 8)
-                #expect(try patient.exchange(FrameClient.request()).status == 200)
+                #expect(try patient.exchange(RawHTTP2Peer.request()).status == 200)
             }
-            let hasty = try FrameClient(node.endpoint)
+            let hasty = try RawHTTP2Peer(node.endpoint)
             let code = try self.code(hasty) { _ in
-                let stream = try hasty.begin(FrameClient.request("GET", "/held"))
+                let stream = try hasty.begin(RawHTTP2Peer.request("GET", "/held"))
                 try hasty.reset(stream, 8)
             }
             #expect(code == Self.calm)
@@ -96,7 +96,7 @@ struct HTTP2LimitTests {
             }
         let burst = Array(repeatElement(frame.bytes, count: 100).joined())
         try await serve(.answering()) { node in
-            let client = try FrameClient(node.endpoint)
+            let client = try RawHTTP2Peer(node.endpoint)
             let code = try self.code(client) { _ in try client.stream.send(burst) }
             #expect(code == Self.calm)
         }
@@ -105,7 +105,7 @@ struct HTTP2LimitTests {
     @Test("a CONTINUATION flood closes the connection", arguments: [[], [0x10, 1, 0x78, 1, 0x79]])
     func continuation(payload: [UInt8]) async throws {
         try await serve(.answering()) { node in
-            let client = try FrameClient(node.endpoint)
+            let client = try RawHTTP2Peer(node.endpoint)
             try client.send(Frame(type: Frame.Kind.headers, flags: 1, stream: 1, payload: [0x82]))
             let code = try self.code(client) { _ in
                 try client.send(Frame(type: Frame.Kind.continuation, stream: 1, payload: payload))
@@ -116,11 +116,11 @@ struct HTTP2LimitTests {
 
     @Test("a client that never opens its window times out")
     func tinyWindow() async throws {
-        let backend = try Backend.answering(Answer.ok(String(repeating: "x", count: 1_000)))
+        let backend = try Backend.answering(RawResponse.ok(String(repeating: "x", count: 1_000)))
         try await serve(backend, listener: "timeouts: {idle: 200ms}") { node in
             // SETTINGS_INITIAL_WINDOW_SIZE
-            let client = try FrameClient(node.endpoint, settings: [4: 1])
-            let stream = try client.begin(FrameClient.request())
+            let client = try RawHTTP2Peer(node.endpoint, settings: [4: 1])
+            let stream = try client.begin(RawHTTP2Peer.request())
             try client.read { $0.partial(on: stream).reset != nil }
             #expect(client.partial(on: stream).body.count == 1 && client.partial(on: stream).reset == 8)
         }
@@ -134,10 +134,10 @@ struct HTTP2LimitTests {
 
     @Test("a client that reads its response byte by byte keeps its stream")
     func slowReader() async throws {
-        let backend = try Backend.answering(Answer.ok(String(repeating: "x", count: 1_000)))
+        let backend = try Backend.answering(RawResponse.ok(String(repeating: "x", count: 1_000)))
         try await serve(backend, listener: "timeouts: {idle: 2s, head: 500ms}") { node in
-            let client = try FrameClient(node.endpoint, settings: [4: 1])
-            let stream = try client.begin(FrameClient.request())
+            let client = try RawHTTP2Peer(node.endpoint, settings: [4: 1])
+            let stream = try client.begin(RawHTTP2Peer.request())
             for count in 1...10 {
                 try client.read { $0.partial(on: stream).body.count == count }
                 try self.letTimePass(node)
@@ -150,11 +150,11 @@ struct HTTP2LimitTests {
 
     @Test("a client that reads slower than min_rate is disconnected")
     func slowerThanAllowed() async throws {
-        let backend = try Backend.answering(Answer.ok(String(repeating: "x", count: 1_000_000)))
+        let backend = try Backend.answering(RawResponse.ok(String(repeating: "x", count: 1_000_000)))
         let listener = "limits: {min_rate: 1KiB}\ntimeouts: {idle: 1s, head: 300ms}"
         try await serve(backend, listener: listener, pool: "timeouts: {idle: 1s}") { node in
-            let client = try FrameClient(node.endpoint, settings: [4: 1])
-            let stream = try client.begin(FrameClient.request())
+            let client = try RawHTTP2Peer(node.endpoint, settings: [4: 1])
+            let stream = try client.begin(RawHTTP2Peer.request())
             try client.read { $0.partial(on: stream).body.count == 1 }
             for _ in 0..<30 where client.partial(on: stream).reset == nil {
                 try self.letTimePass(node)
@@ -168,10 +168,10 @@ struct HTTP2LimitTests {
 
     @Test("a client that opens only its stream window, not its connection window, times out")
     func emptyGrants() async throws {
-        let backend = try Backend.answering(Answer.ok(String(repeating: "x", count: 100_000)))
+        let backend = try Backend.answering(RawResponse.ok(String(repeating: "x", count: 100_000)))
         try await serve(backend, listener: "timeouts: {idle: 1s, head: 300ms}") { node in
-            let client = try FrameClient(node.endpoint, settings: [4: 1 << 20])
-            let stream = try client.begin(FrameClient.request())
+            let client = try RawHTTP2Peer(node.endpoint, settings: [4: 1 << 20])
+            let stream = try client.begin(RawHTTP2Peer.request())
             try client.read { $0.partial(on: stream).body.count == 65_535 }
             for _ in 0..<30 where client.partial(on: stream).reset == nil {
                 try client.grant(1, on: stream)
@@ -187,11 +187,11 @@ struct HTTP2LimitTests {
     @Test("a silent or idle client gets GOAWAY")
     func idle() async throws {
         try await serve(.answering(), listener: "timeouts: {idle: 200ms, head: 200ms}") { node in
-            let silent = try FrameClient(node.endpoint)
+            let silent = try RawHTTP2Peer(node.endpoint)
             try silent.readToEnd()
             #expect(silent.goAways.map(\.code) == [0] && silent.goAways.first?.last == 0)
-            let idle = try FrameClient(node.endpoint)
-            #expect(try idle.exchange(FrameClient.request()).status == 200)
+            let idle = try RawHTTP2Peer(node.endpoint)
+            #expect(try idle.exchange(RawHTTP2Peer.request()).status == 200)
             try idle.readToEnd()
             #expect(idle.goAways.map(\.last) == [1])
         }
@@ -208,7 +208,7 @@ struct HTTP2LimitTests {
                 (Frame(type: Frame.Kind.headers, flags: 5, stream: 1, payload: [0xFF, 0xFF, 0xFF, 0xFF]), 9),
             ]
             for (frame, code) in frames {
-                let client = try FrameClient(node.endpoint)
+                let client = try RawHTTP2Peer(node.endpoint)
                 try client.send(frame)
                 try client.readToEnd()
                 #expect(client.goAways.first?.code == code, "\(frame)")
@@ -230,9 +230,9 @@ struct HTTP2LimitTests {
         let admin = "admin: {address: \"127.0.0.1:0\"}"
         try await serve(backend, listener: timeouts, pool: timeouts, rest: admin) { node in
             // With the maximum SETTINGS_INITIAL_WINDOW_SIZE, only the socket buffers limit sending.
-            let client = try FrameClient(node.endpoint, settings: [4: Int(Int32.max)])
+            let client = try RawHTTP2Peer(node.endpoint, settings: [4: Int(Int32.max)])
             try client.grant(1 << 30, on: 0)
-            try client.begin(FrameClient.request())
+            try client.begin(RawHTTP2Peer.request())
             try backend.record.wait("the upstream connection's end") { $0.ended == [0] }
             try await node.until("apus_listener_connections{listener=\"web\"}", is: 0)
             client.stream.close()

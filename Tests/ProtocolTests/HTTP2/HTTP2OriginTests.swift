@@ -11,11 +11,11 @@ struct HTTP2OriginTests {
     func proxyHeader() async throws {
         let backend = try Backend { connection in
             guard try connection.stream.readLine()?.hasPrefix("PROXY TCP4 192.0.2.1 ") == true else { return }
-            while try connection.request() != nil { try connection.send(Answer.ok()) }
+            while try connection.request() != nil { try connection.send(RawResponse.ok()) }
         }
         try await serve(backend, listener: "accept_proxy: [127.0.0.0/8]", pool: "send_proxy: v1") { node in
-            let client = try FrameClient(node.endpoint, introduction: "PROXY TCP4 192.0.2.1 192.0.2.2 1 2\r\n")
-            for _ in 0..<3 { #expect(try client.exchange(FrameClient.request()).status == 200) }
+            let client = try RawHTTP2Peer(node.endpoint, introduction: "PROXY TCP4 192.0.2.1 192.0.2.2 1 2\r\n")
+            for _ in 0..<3 { #expect(try client.exchange(RawHTTP2Peer.request()).status == 200) }
             #expect(backend.requests.map { $0["x-forwarded-for"] } == ["192.0.2.1", "192.0.2.1", "192.0.2.1"])
             #expect(backend.record.now.connections == 1)
             client.stream.close()
@@ -27,9 +27,9 @@ struct HTTP2OriginTests {
     func trustedProxy() async throws {
         let backend = try Backend.answering()
         try await serve(backend, listener: "trusted_proxies: [127.0.0.0/8]") { node in
-            let client = try FrameClient(node.endpoint)
+            let client = try RawHTTP2Peer(node.endpoint)
             for address in ["192.0.2.1", "192.0.2.2"] {
-                let fields = FrameClient.request("GET", "/", ("x-forwarded-for", address))
+                let fields = RawHTTP2Peer.request("GET", "/", ("x-forwarded-for", address))
                 #expect(try client.exchange(fields).status == 200)
             }
             #expect(backend.requests.map { $0["x-forwarded-for"] } == ["192.0.2.1, 127.0.0.1", "192.0.2.2, 127.0.0.1"])
@@ -40,11 +40,11 @@ struct HTTP2OriginTests {
     func connectionLogin() async throws {
         let backend = try Backend.answering()
         try await serve(backend) { node in
-            let client = try FrameClient(node.endpoint)
-            let login = FrameClient.request("GET", "/", ("authorization", "Negotiate YII="))
+            let client = try RawHTTP2Peer(node.endpoint)
+            let login = RawHTTP2Peer.request("GET", "/", ("authorization", "Negotiate YII="))
             #expect(try client.exchange(login).status == 200)
             #expect(try node.get().status == 200)
-            #expect(try client.exchange(FrameClient.request()).status == 200)
+            #expect(try client.exchange(RawHTTP2Peer.request()).status == 200)
             #expect(backend.record.now.requests.map(\.connection) == [0, 1, 0])
             client.stream.close()
             try backend.record.wait("the end of what was kept for the client") { $0.ended == [0] }
@@ -53,7 +53,7 @@ struct HTTP2OriginTests {
 
     @Test("a client's certificate goes with each of its requests")
     func certificate() async throws {
-        let authority = try Authority()
+        let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         let issued = try authority.issue("a", "DNS:a.example")
         let own = try authority.issue("client", "")

@@ -10,19 +10,19 @@ struct HTTP2StreamTests {
     func earlyResponse() async throws {
         let backend = try Backend { connection in
             _ = try connection.head()
-            try connection.send(Answer.ok("enough"))
+            try connection.send(RawResponse.ok("enough"))
             connection.waitForEnd()
         }
         try await serve(backend) { node in
-            let client = try FrameClient(node.endpoint)
-            let stream = try client.begin(FrameClient.request("POST"), isLast: false)
+            let client = try RawHTTP2Peer(node.endpoint)
+            let stream = try client.begin(RawHTTP2Peer.request("POST"), isLast: false)
             try client.sendData("abc", on: stream)
             try client.read { $0.partial(on: stream).reset != nil }
             let answer = client.partial(on: stream)
             #expect(answer.text == "enough" && answer.isComplete && answer.reset == 0)
             // Data that was in transit is not an error.
             try client.sendData("def", on: stream, isLast: true)
-            #expect(try client.exchange(FrameClient.request("GET", "/")).reset == nil)
+            #expect(try client.exchange(RawHTTP2Peer.request("GET", "/")).reset == nil)
         }
     }
 
@@ -31,8 +31,8 @@ struct HTTP2StreamTests {
         let cookie = "Set-Cookie: a=\(String(repeating: "x", count: 4_000))\r\n"
         let head = "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\(String(repeating: cookie, count: 12))\r\n"
         try await serve(.answering(head)) { node in
-            let client = try FrameClient(node.endpoint)
-            let answer = try client.exchange(FrameClient.request())
+            let client = try RawHTTP2Peer(node.endpoint)
+            let answer = try client.exchange(RawHTTP2Peer.request())
             #expect(answer.status == 200 && answer.fields?.filter { $0.name == "set-cookie" }.count == 12)
         }
     }
@@ -41,22 +41,22 @@ struct HTTP2StreamTests {
     func malformed() async throws {
         let backend = try Backend.answering()
         try await serve(backend) { node in
-            let client = try FrameClient(node.endpoint)
+            let client = try RawHTTP2Peer(node.endpoint)
             let refused: [(String, String)] = [
                 ("transfer-encoding", "chunked"), ("X-Upper", "1"), ("x", "1\r\ny: 2"), ("content-length", "1"),
                 ("host", "b.example"), ("connection", "close"),
             ]
             for field in refused {
-                let answer = try client.exchange(FrameClient.request("GET", "/", field))
+                let answer = try client.exchange(RawHTTP2Peer.request("GET", "/", field))
                 #expect(
                     answer.status == 400 && answer["proxy-status"] == "test-node; error=http_request_error",
                     "\(field)"
                 )
             }
-            let open = try client.begin(FrameClient.request("POST", "/", (":path", "/b")), isLast: false)
+            let open = try client.begin(RawHTTP2Peer.request("POST", "/", (":path", "/b")), isLast: false)
             try client.read { $0.partial(on: open).reset != nil }
             #expect(client.partial(on: open).status == 400 && client.partial(on: open).reset == 1)
-            #expect(try client.exchange(FrameClient.request("GET", "/", ("x", "ok"))).status == 200)
+            #expect(try client.exchange(RawHTTP2Peer.request("GET", "/", ("x", "ok"))).status == 200)
             #expect(client.goAways.isEmpty)
             #expect(backend.requests.map { $0["x"] } == ["ok"])
         }
@@ -65,12 +65,12 @@ struct HTTP2StreamTests {
     @Test("a body that contradicts Content-Length never completes at the backend")
     func wrongLength() async throws {
         let backend = try Backend { connection in
-            while try connection.request() != nil { try connection.send(Answer.ok()) }
+            while try connection.request() != nil { try connection.send(RawResponse.ok()) }
         }
         try await serve(backend) { node in
-            let client = try FrameClient(node.endpoint)
+            let client = try RawHTTP2Peer(node.endpoint)
             for data in ["ab", "abcd"] {
-                let stream = try client.begin(FrameClient.request("POST", "/", ("content-length", "3")), isLast: false)
+                let stream = try client.begin(RawHTTP2Peer.request("POST", "/", ("content-length", "3")), isLast: false)
                 try client.sendData(data, on: stream, isLast: true)
                 #expect(try client.answer(on: stream).status == 400)
             }
@@ -85,8 +85,8 @@ struct HTTP2StreamTests {
             connection.waitForEnd()
         }
         try await serve(backend) { node in
-            let client = try FrameClient(node.endpoint)
-            let stream = try client.begin(FrameClient.request())
+            let client = try RawHTTP2Peer(node.endpoint)
+            let stream = try client.begin(RawHTTP2Peer.request())
             try backend.record.wait("the request") { $0.requests.count == 1 }
             try client.reset(stream, 8)
             try backend.record.wait("the upstream connection's end") { $0.ended == [0] }
@@ -100,24 +100,24 @@ struct HTTP2StreamTests {
             try connection.send("HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nabc")
         }
         try await serve(backend) { node in
-            let client = try FrameClient(node.endpoint)
-            let answer = try client.exchange(FrameClient.request())
+            let client = try RawHTTP2Peer(node.endpoint)
+            let answer = try client.exchange(RawHTTP2Peer.request())
             #expect(answer.status == 200 && !answer.isComplete && answer.reset == 2)
         }
     }
 
     @Test("upload flow control follows the backend's reads")
     func upload() async throws {
-        let gate = Gate()
+        let gate = ThreadLatch()
         let backend = try Backend { connection in
             _ = try connection.head()
             try gate.pass()
             _ = try connection.stream.read(40_000_000)
-            try connection.send(Answer.ok("all"))
+            try connection.send(RawResponse.ok("all"))
         }
         try await serve(backend) { node in
-            let client = try FrameClient(node.endpoint)
-            let fields = FrameClient.request("POST", "/", ("content-length", "40000000"))
+            let client = try RawHTTP2Peer(node.endpoint)
+            let fields = RawHTTP2Peer.request("POST", "/", ("content-length", "40000000"))
             let stream = try client.begin(fields, isLast: false)
             let piece = String(repeating: "x", count: 16_000)
             var sent = 0
@@ -165,7 +165,7 @@ struct HTTP2StreamTests {
         let backend = try Backend { connection in
             while let request = try connection.request() {
                 guard request.target == "/large" else {
-                    try connection.send(Answer.ok())
+                    try connection.send(RawResponse.ok())
                     continue
                 }
                 try connection.send("HTTP/1.1 200 OK\r\nContent-Length: \(size)\r\n\r\n")
@@ -177,15 +177,15 @@ struct HTTP2StreamTests {
             }
         }
         try await serve(backend) { node in
-            let client = try FrameClient(node.endpoint)
+            let client = try RawHTTP2Peer(node.endpoint)
             try client.grant(1 << 30, on: 0)
-            let stream = try client.begin(FrameClient.request("GET", "/large"))
+            let stream = try client.begin(RawHTTP2Peer.request("GET", "/large"))
             try client.read { $0.partial(on: stream).body.count == 65_535 }
             // Wait until the backend sends nothing during several other requests.
             var before = -1
             while before != sent.now {
                 before = sent.now
-                for _ in 0..<50 { #expect(try client.exchange(FrameClient.request("GET", "/small")).text == "ok") }
+                for _ in 0..<50 { #expect(try client.exchange(RawHTTP2Peer.request("GET", "/small")).text == "ok") }
             }
             #expect(before < 30_000_000)
             try client.grant(size, on: stream)
@@ -196,9 +196,9 @@ struct HTTP2StreamTests {
     @Test("one-byte chunks are coalesced into frames")
     func smallChunks() async throws {
         let body = String(repeating: "1\r\nx\r\n", count: 5_000)
-        try await serve(.answering(Answer.chunked + body + "0\r\n\r\n")) { node in
-            let client = try FrameClient(node.endpoint)
-            let answer = try client.exchange(FrameClient.request())
+        try await serve(.answering(RawResponse.chunked + body + "0\r\n\r\n")) { node in
+            let client = try RawHTTP2Peer(node.endpoint)
+            let answer = try client.exchange(RawHTTP2Peer.request())
             #expect(answer.body.count == 5_000 && answer.isComplete)
             #expect(client.dataFrames < 100)
         }
@@ -210,9 +210,9 @@ struct HTTP2StreamTests {
         let directory = try PrivateDirectory()
         defer { directory.remove() }
         try await serve(.answering(), rest: "log: {access: \"\(directory.path)/log\"}") { node in
-            let client = try FrameClient(node.endpoint)
-            #expect(try client.exchange(FrameClient.request()).status == 200)
-            #expect(try client.exchange(FrameClient.request("GET", "/", ("te", "x"))).status == 400)
+            let client = try RawHTTP2Peer(node.endpoint)
+            #expect(try client.exchange(RawHTTP2Peer.request()).status == 200)
+            #expect(try client.exchange(RawHTTP2Peer.request("GET", "/", ("te", "x"))).status == 400)
             client.stream.close()
             await node.beginEnd()
             try node.untilEnded()
@@ -228,12 +228,12 @@ struct HTTP2StreamTests {
     func crossedReset() async throws {
         let backend = try Backend { connection in
             while let request = try connection.head() {
-                if request.method == "POST" { connection.waitForEnd() } else { try connection.send(Answer.ok()) }
+                if request.method == "POST" { connection.waitForEnd() } else { try connection.send(RawResponse.ok()) }
             }
         }
         try await serve(backend) { node in
-            let client = try FrameClient(node.endpoint)
-            let fields = FrameClient.request("POST", "/", ("content-length", "1"))
+            let client = try RawHTTP2Peer(node.endpoint)
+            let fields = RawHTTP2Peer.request("POST", "/", ("content-length", "1"))
             let stream = try client.begin(fields, isLast: false)
             try backend.record.wait("the request") { $0.requests.count == 1 }
             // These arrive in one read, so the stream is already reset when the node rejects the body.
@@ -241,7 +241,7 @@ struct HTTP2StreamTests {
                 Frame(type: Frame.Kind.data, stream: stream, payload: [1, 2]),
                 Frame(type: Frame.Kind.reset, stream: stream, payload: Frame.number(8, 4))
             )
-            #expect(try client.exchange(FrameClient.request()).status == 200)
+            #expect(try client.exchange(RawHTTP2Peer.request()).status == 200)
             #expect(client.goAways.isEmpty)
         }
     }

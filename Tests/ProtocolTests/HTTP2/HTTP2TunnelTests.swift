@@ -9,22 +9,22 @@ struct HTTP2TunnelTests {
 
     /// Returns an extended CONNECT request (RFC 8441 section 4).
     static func connect(_ path: String = "/", to name: String = "websocket", _ more: (String, String)...)
-        -> Fields
+        -> TestHeaderList
     {
-        var fields = FrameClient.request("CONNECT", path, (":protocol", name), ("sec-websocket-version", "13"))
+        var fields = RawHTTP2Peer.request("CONNECT", path, (":protocol", name), ("sec-websocket-version", "13"))
         for (name, value) in more { fields.add(name: name, value: value) }
         return fields
     }
 
     /// Returns a client that accepts all incoming data.
-    private func client(_ node: RunningNode) throws -> FrameClient {
-        let client = try FrameClient(node.endpoint, settings: [4: Int(Int32.max)])
+    private func client(_ node: RunningNode) throws -> RawHTTP2Peer {
+        let client = try RawHTTP2Peer(node.endpoint, settings: [4: Int(Int32.max)])
         try client.grantAll()
         return client
     }
 
     /// Opens a tunnel.
-    private func open(_ client: FrameClient) throws -> Int {
+    private func open(_ client: RawHTTP2Peer) throws -> Int {
         let stream = try client.begin(Self.connect(), isLast: false)
         try client.read { $0.partial(on: stream).fields != nil }
         #expect(client.partial(on: stream).status == 200)
@@ -69,7 +69,7 @@ struct HTTP2TunnelTests {
                 try client.read { $0.partial(on: stream).body.count >= expected.count }
                 #expect(client.partial(on: stream).body == expected, "\(count) bytes")
             }
-            #expect(try client.exchange(FrameClient.request("GET", "/other")).status == 426)
+            #expect(try client.exchange(RawHTTP2Peer.request("GET", "/other")).status == 426)
             #expect(try await node.metric(#"apus_listener_tunnels{listener="web"}"#) == 1)
             #expect(try await node.metric(#"apus_requests_total{pool="main",code="101"}"#) == 1)
             #expect(try await node.admin("/v1/pools").text.contains(#""in_flight":{"cluster":1,"local":1}"#))
@@ -86,7 +86,7 @@ struct HTTP2TunnelTests {
 
     @Test("a half-closed client receives all backend data, whenever it closed", arguments: [false, true])
     func clientFinishes(isEarly: Bool) async throws {
-        let gate = Gate()
+        let gate = ThreadLatch()
         let backend = try Backend { connection in
             guard let request = try connection.request() else { return }
             if isEarly { try gate.pass() }
@@ -110,7 +110,7 @@ struct HTTP2TunnelTests {
 
     @Test("a half-closed backend receives all client data")
     func backendFinishes() async throws {
-        let (gate, last) = (Gate(), Monitor<[UInt8]?>(nil))
+        let (gate, last) = (ThreadLatch(), Monitor<[UInt8]?>(nil))
         let backend = try accepting { connection in
             try connection.send("that is all")
             connection.finish()
@@ -125,7 +125,7 @@ struct HTTP2TunnelTests {
             // The client finishes sending long before the backend reads.
             let words = [UInt8](repeating: 121, count: 200_000)
             try client.sendAll(words, on: stream, isLast: true)
-            #expect(try client.exchange(FrameClient.request("CONNECT", "a:1")).status == 501)
+            #expect(try client.exchange(RawHTTP2Peer.request("CONNECT", "a:1")).status == 501)
             gate.open()
             try last.wait("the client's last words") { $0 != nil }
             #expect(last.now == words)
@@ -137,7 +137,7 @@ struct HTTP2TunnelTests {
 
     @Test("a backend abort resets the stream after delivering its data")
     func backendBreaks() async throws {
-        let gate = Gate()
+        let gate = ThreadLatch()
         let backend = try accepting { connection in
             try connection.send("half a mess")
             try gate.pass()
@@ -210,8 +210,8 @@ struct HTTP2TunnelTests {
         let backend = try Backend { connection in
             while let request = try connection.request() {
                 switch request.target {
-                case "/ignorant": try connection.send(Answer.ok())
-                case "/outdated": try connection.send(Answer.status("426 Upgrade Required", "no"))
+                case "/ignorant": try connection.send(RawResponse.ok())
+                case "/outdated": try connection.send(RawResponse.status("426 Upgrade Required", "no"))
                 default:
                     let proof = "Sec-WebSocket-Accept: c2VjcmV0"
                     try connection.send(
@@ -227,7 +227,7 @@ struct HTTP2TunnelTests {
         ]
         try await serve(routes: routes, pools: ["main": backend]) { node in
             let client = try self.client(node)
-            func status(_ fields: Fields) throws -> Int {
+            func status(_ fields: TestHeaderList) throws -> Int {
                 let stream = try client.begin(fields, isLast: false)
                 // Data on a rejected tunnel must not be parsed as a request.
                 try client.sendData("GET /smuggled HTTP/1.1\r\nHost: a\r\n\r\n", on: stream)
@@ -237,13 +237,13 @@ struct HTTP2TunnelTests {
             for (path, expected) in answers { #expect(try status(Self.connect(path)) == expected, "\(path)") }
             #expect(try status(Self.connect(to: "chat")) == 501)
             #expect(try status(Self.connect(to: "websocket, chat")) == 400)
-            #expect(try status(FrameClient.request("GET", "/", (":protocol", "websocket"))) == 400)
-            #expect(try status(FrameClient.request("CONNECT")) == 501)
+            #expect(try status(RawHTTP2Peer.request("GET", "/", (":protocol", "websocket"))) == 400)
+            #expect(try status(RawHTTP2Peer.request("CONNECT")) == 501)
             #expect(Set(backend.record.now.targets) == ["/ignorant", "/outdated", "/liar"])
         }
         try await serve(.answering(), listener: "upgrades: off") { node in
             let client = try self.client(node)
-            #expect(try client.exchange(FrameClient.request()).status == 200)
+            #expect(try client.exchange(RawHTTP2Peer.request()).status == 200)
             #expect(client.settings[8] == nil)
         }
     }

@@ -11,17 +11,17 @@ struct LoweredWindowTests {
 
     @Test("a response still ends", arguments: [false, true])
     func client(isTunnel: Bool) async throws {
-        let gate = Gate()
+        let gate = ThreadLatch()
         let backend = try Backend { connection in
             guard let request = try connection.request() else { return }
-            let head = isTunnel ? WebSocket.answer(to: request) : Answer.chunked + "3e8\r\n"
+            let head = isTunnel ? WebSocket.answer(to: request) : RawResponse.chunked + "3e8\r\n"
             try connection.send(head + Self.piece + (isTunnel ? "" : "\r\n"))
             try gate.pass()
             if !isTunnel { try connection.send("0\r\n\r\n") }
         }
         try await serve(backend) { node in
-            let client = try FrameClient(node.endpoint)
-            let fields = isTunnel ? HTTP2TunnelTests.connect() : FrameClient.request()
+            let client = try RawHTTP2Peer(node.endpoint)
+            let fields = isTunnel ? HTTP2TunnelTests.connect() : RawHTTP2Peer.request()
             let stream = try client.begin(fields, isLast: !isTunnel)
             try client.read { $0.partial(on: stream).body.count == 1_000 }
             try client.lowerWindows(to: 0)
@@ -30,21 +30,21 @@ struct LoweredWindowTests {
             // A tunnel cannot end with a HEADERS frame.
             if isTunnel { #expect(answer.reset == 8) } else { #expect(answer.isComplete && answer.reset == nil) }
             // The connection stays usable.
-            let other = try client.begin(FrameClient.request("CONNECT", "a:1"))
+            let other = try client.begin(RawHTTP2Peer.request("CONNECT", "a:1"))
             try client.read { $0.partial(on: other).status == 501 }
         }
     }
 
     @Test("data blocked by flow control is delivered before the tunnel ends")
     func tail() async throws {
-        let gate = Gate()
+        let gate = ThreadLatch()
         let backend = try Backend { connection in
             guard let request = try connection.request() else { return }
             try connection.send(WebSocket.answer(to: request) + Self.piece)
             try gate.pass()
         }
         try await serve(backend, rest: "admin: {address: \"127.0.0.1:0\"}") { node in
-            let client = try FrameClient(node.endpoint, settings: [4: 600])
+            let client = try RawHTTP2Peer(node.endpoint, settings: [4: 600])
             let stream = try client.begin(HTTP2TunnelTests.connect(), isLast: false)
             try client.read { $0.partial(on: stream).body.count == 600 }
             try client.lowerWindows(to: 500)
@@ -60,34 +60,34 @@ struct LoweredWindowTests {
 
     @Test("END_STREAM needs no connection window")
     func usedUp() async throws {
-        let (gate, count) = (Gate(), 65_535)
+        let (gate, count) = (ThreadLatch(), 65_535)
         let backend = try Backend { connection in
             while let request = try connection.request() {
                 guard request.target == "/" else {
                     try connection.send("HTTP/1.1 204 No Content\r\n\r\n")
                     continue
                 }
-                try connection.send(Answer.chunked + "ffff\r\n" + String(repeating: "x", count: count) + "\r\n")
+                try connection.send(RawResponse.chunked + "ffff\r\n" + String(repeating: "x", count: count) + "\r\n")
                 try gate.pass()
                 try connection.send("0\r\n\r\n")
             }
         }
         try await serve(backend) { node in
-            let client = try FrameClient(node.endpoint, settings: [4: 100_000])
-            let stream = try client.begin(FrameClient.request())
+            let client = try RawHTTP2Peer(node.endpoint, settings: [4: 100_000])
+            let stream = try client.begin(RawHTTP2Peer.request())
             try client.read { $0.partial(on: stream).body.count == count }
             gate.open()
             #expect(try client.answer(on: stream).isComplete)
-            #expect(try client.exchange(FrameClient.request("GET", "/later")).status == 204)
+            #expect(try client.exchange(RawHTTP2Peer.request("GET", "/later")).status == 204)
         }
     }
 
     @Test("windows may be lowered during an error while the socket is full")
     func loweredWithAnError() async throws {
-        let (gate, count) = (Gate(), 65_535)
+        let (gate, count) = (ThreadLatch(), 65_535)
         let backend = try Backend { connection in
             _ = try connection.request()
-            try connection.send(Answer.chunked + "ffff\r\n" + String(repeating: "x", count: count) + "\r\n")
+            try connection.send(RawResponse.chunked + "ffff\r\n" + String(repeating: "x", count: count) + "\r\n")
             try gate.pass()
             try connection.send("0\r\n\r\n")
             connection.waitForEnd()
@@ -104,8 +104,8 @@ struct LoweredWindowTests {
               main: {backends: ["\(backend.address)"]}
             """
         try await serve(yaml: yaml, stopping: [backend]) { (node: RunningNode) async throws in
-            let client = try FrameClient(node.endpoint, settings: [4: 100_000])
-            let stream = try client.begin(FrameClient.request())
+            let client = try RawHTTP2Peer(node.endpoint, settings: [4: 100_000])
+            let stream = try client.begin(RawHTTP2Peer.request())
             try client.read { $0.partial(on: stream).body.count == count }
             gate.open()
             try await node.until("apus_backend_in_flight{pool=\"main\",backend=\"\(backend.address)\"}", is: 0)
@@ -133,9 +133,9 @@ struct LoweredWindowTests {
 
     @Test("a request to a backend still ends")
     func backend() async throws {
-        let gate = Gate()
+        let gate = ThreadLatch()
         let backend = try Backend { connection in
-            let frames = try FrameClient(serving: connection.stream)
+            let frames = try RawHTTP2Peer(serving: connection.stream)
             guard let stream = try frames.nextRequest() else { return }
             try frames.read { $0.partial(on: stream).body.count == 1_000 }
             try frames.lowerWindows(to: 0)

@@ -120,7 +120,7 @@ struct StreamBackendTests {
         let backend = try Backend.talking("a")
         let health = try Backend { connection in
             while try connection.request() != nil {
-                try connection.send(Answer.status(isUp.now ? "200 Yes" : "503 No"))
+                try connection.send(RawResponse.status(isUp.now ? "200 Yes" : "503 No"))
             }
         }
         // Like many databases, the backend reports its health over HTTP on another port.

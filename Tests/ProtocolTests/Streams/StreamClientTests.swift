@@ -4,7 +4,7 @@ import Testing
 @testable import Harness
 
 @Suite("Client identity of TCP streams")
-struct StreamClientTests {
+struct GossipTCPClientTests {
     /// A backend that reads a line first, and then greets with it.
     private func introduced() throws -> Backend {
         try Backend { connection in

@@ -5,7 +5,7 @@ import Testing
 @testable import Harness
 
 @Suite("TCP data sent before a connection breaks")
-struct StreamLastWordTests {
+struct StreamFinalDataTests {
     /// Bytes that the other end's kernel has not got yet.
     private static func unsentBytes(_ stream: ByteStream) -> Int {
         let request: UInt = 0x5411
@@ -16,7 +16,7 @@ struct StreamLastWordTests {
     @Test("a slow client gets all data from a closed backend that accepts no more", arguments: [1, 1_000_000])
     func slowClient(said: Int) async throws {
         let connected = Monitor<ByteStream?>(nil)
-        let gate = Gate()
+        let gate = ThreadLatch()
         let backend = try Backend { connection in
             connected.update { $0 = connection.stream }
             try gate.pass()

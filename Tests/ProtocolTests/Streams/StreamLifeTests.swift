@@ -6,7 +6,7 @@ import Testing
 
 /// The effect of reloads, drains and shutdown on long-lived connections.
 @Suite("TCP stream lifecycle")
-struct StreamLifeTests {
+struct StreamLifecycleTests {
     private func quoted(_ backend: Backend) -> [String] { ["\"\(backend.address)\""] }
 
     @Test("connections survive reloads and count toward the new pool's limits")

@@ -40,10 +40,10 @@ struct StreamRoutingTests {
 
     @Test("TLS passthrough routes by SNI and ALPN")
     func passthrough() async throws {
-        let authority = try Authority()
+        let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         let backends = try ["one", "two", "rest"].map { name in
-            try SecureBackend(try authority.issue(name, "DNS:\(name).example"))
+            try NginxTLSBackend(try authority.issue(name, "DNS:\(name).example"))
         }
         defer { for backend in backends { backend.stop() } }
         let routes = [
@@ -54,15 +54,15 @@ struct StreamRoutingTests {
             "one": backends[0].address, "two": backends[1].address, "rest": backends[2].address,
         ]
         try await serve(yaml: yaml(routes, pools)) { node in
-            #expect(try SecureClient.certificate(node.port, name: "ONE.example") == "one")
-            #expect(try SecureClient.certificate(node.port, name: "a.two.example") == "rest")
-            #expect(try SecureClient.certificate(node.port, name: nil) == "rest")
-            let web = try SecureClient.report(node.port, name: "a.two.example", "-alpn", "http/1.1")
+            #expect(try OpenSSLClient.certificate(node.port, name: "ONE.example") == "one")
+            #expect(try OpenSSLClient.certificate(node.port, name: "a.two.example") == "rest")
+            #expect(try OpenSSLClient.certificate(node.port, name: nil) == "rest")
+            let web = try OpenSSLClient.report(node.port, name: "a.two.example", "-alpn", "http/1.1")
             #expect(web.contains("subject=CN = two"))
-            let other = try SecureClient.report(node.port, name: nil, "-alpn", "x-two,http/1.1")
+            let other = try OpenSSLClient.report(node.port, name: nil, "-alpn", "x-two,http/1.1")
             #expect(other.contains("subject=CN = two"))
             // The backend terminates TLS and handles the traffic inside it.
-            let client = try SecureClient(node.port, name: "one.example")
+            let client = try OpenSSLClient(node.port, name: "one.example")
             #expect(try client.get().text.hasSuffix("|one.example|"))
             client.stop()
         }
@@ -130,7 +130,7 @@ struct StreamRoutingTests {
 
     @Test("SNI routing also works with TLS termination")
     func terminated() async throws {
-        let authority = try Authority()
+        let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         let issued = try authority.issue("a", "DNS:a.example")
         let backends = try ["one", "two"].map { try Backend.talking($0) }
@@ -139,7 +139,7 @@ struct StreamRoutingTests {
         let routes = ["{match: {sni: one.example}, pool: one}", "{pool: two}"]
         try await serve(yaml: yaml(routes, pools, listener: listener), stopping: backends) { node in
             for (asked, name) in [("one.example", "one"), ("a.example", "two")] {
-                let client = try SecureClient(node.port, name: asked)
+                let client = try OpenSSLClient(node.port, name: asked)
                 #expect(try client.peer.stream.readLine() == name)
                 try client.send("x\r\n")
                 #expect(try client.peer.stream.readLine() == "\(name): x")
@@ -156,9 +156,9 @@ struct StreamRoutingTests {
 
     @Test("backends may speak TLS with clients that do not")
     func securedBackend() async throws {
-        let authority = try Authority()
+        let authority = try OpenSSLTestCA()
         defer { authority.remove() }
-        let backend = try SecureBackend(try authority.issue("a", "DNS:app.example"), listen: "proxy_protocol")
+        let backend = try NginxTLSBackend(try authority.issue("a", "DNS:app.example"), listen: "proxy_protocol")
         defer { backend.stop() }
         let tls = "tls: {ca: \(authority.certificate), server_name: app.example}, send_proxy: v2"
         try await serve(yaml: streamYAML(["\"\(backend.address)\""], pool: tls)) { node in

@@ -11,19 +11,19 @@ struct OrderedCertificateTests {
     /// Returns the state file of a node that has a certificate for `a.example`.
     private func kept(_ key: SigningKey, of authority: String) throws -> String {
         let pem = try #require(
-            OwnCertificate.pem(names: ["a.example"], key: key, validity: 1_700_000_000...Self.expiry)
+            SelfSignedCertificate.pem(names: ["a.example"], key: key, validity: 1_700_000_000...Self.expiry)
         )
         let certificate = try #require(IssuedCertificate(name: "a.example", chain: pem, key: key, account: "x"))
         let account = SharedAccount(key: String(decoding: key.pem, as: UTF8.self), url: "x")
         let job = CertificateJob(authority: authority, name: "a.example")
         func record(_ subject: String, _ value: some Encodable) -> SharedRecord {
-            let text = String(decoding: JSONText.encode(value), as: UTF8.self)
+            let text = String(decoding: CanonicalJSON.encode(value), as: UTF8.self)
             return SharedRecord(subject: subject, generation: 1, rank: 0, text: text)
         }
         let records = [
             record(job.certificateSubject, certificate), record(SharedAccount.subject(authority), account),
         ]
-        return String(decoding: RecordText(records: records).bytes, as: UTF8.self)
+        return String(decoding: CertificateFileContents(records: records).bytes, as: UTF8.self)
     }
 
     @Test("stored certificates are used at once without the CA, and challenges are served")
@@ -49,7 +49,7 @@ struct OrderedCertificateTests {
             admin: {address: "127.0.0.1:0"}
             """
         try await serve(yaml: yaml, stopping: [backend]) { node in
-            #expect(try SecureClient(node.port).get().status == 200)
+            #expect(try OpenSSLClient(node.port).get().status == 200)
             let metric = "apus_certificate_expiry_timestamp_seconds"
             #expect(try await node.metric("\(metric){name=\"a.example\"}") == Self.expiry)
             #expect(try await node.metric("\(metric){name=\"b.example\"}") == 0)
@@ -60,7 +60,7 @@ struct OrderedCertificateTests {
             #expect(try Client(plain).exchange(Request.get("/")).status == 429)
             let token = "0123456789abcdef"
             let answer = try Client(plain).exchange(Request.get("/.well-known/acme-challenge/\(token)"))
-            #expect(answer.status == 200 && answer.text == "\(token).\(AccountKey(key: key).thumbprint)")
+            #expect(answer.status == 200 && answer.text == "\(token).\(ACMEAccountKey(key: key).thumbprint)")
         }
     }
 }

@@ -6,11 +6,11 @@ import Testing
 
 /// Requests that Apus originates, such as for backend lists, JWKS and ACME.
 @Suite("TLS trust of the internal HTTP client")
-struct OwnRequestTrustTests {
+struct HTTPClientTrustTests {
     @Test("a changed CA file applies without a reload, and an invalid one is reported")
     func changedAuthorities() async throws {
-        let (wrong, right) = (try Authority("Wrong"), try Authority("Right"))
-        let server = try SecureBackend(try right.issue("server", "IP:127.0.0.1"))
+        let (wrong, right) = (try OpenSSLTestCA("Wrong"), try OpenSSLTestCA("Right"))
+        let server = try NginxTLSBackend(try right.issue("server", "IP:127.0.0.1"))
         defer {
             server.stop()
             wrong.remove()
@@ -20,7 +20,7 @@ struct OwnRequestTrustTests {
         defer { directory.remove() }
         let trusted = try directory.write("trusted.pem", try PrivateDirectory.text(at: wrong.certificate))
         let client = try HTTPClient(trusting: trusted, eventLoop: MultiThreadedEventLoopGroup.singleton.next())
-        let request = HTTPClient.Request(try #require(WebAddress("https://\(server.address)/")))
+        let request = HTTPClient.Request(try #require(HTTPURL("https://\(server.address)/")))
 
         func failure() async -> String? {
             do throws(HTTPClient.Failure) {

@@ -29,11 +29,11 @@ struct TLSBackendHostTests {
         arguments: ["http1", "h2", "auto"]
     )
     func sites(spoken: String) async throws {
-        let authority = try Authority()
+        let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         let issued = try authority.issue("sites", "DNS:*.sites.example,IP:127.0.0.1")
         let strict = "if ($ssl_server_name != $host) { return 421; }"
-        let backend = try SecureBackend(issued, strict, listen: spoken == "http1" ? "" : "http2")
+        let backend = try NginxTLSBackend(issued, strict, listen: spoken == "http1" ? "" : "http2")
         defer { backend.stop() }
         let ca = "ca: \(authority.certificate)"
         let more = "protocol: \(spoken)\n    keepalive: 2"
@@ -68,10 +68,10 @@ struct TLSBackendHostTests {
 
     @Test("a TLS 1.2 backend without ECDHE works if the pool lists its cipher suite")
     func oldCiphers() async throws {
-        let authority = try Authority()
+        let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         let issued = try authority.issue("old", "DNS:old.example", key: ["rsa:2048"])
-        let server = try SecureServer(issued, in: authority.directory, "-tls1_2 -cipher AES128-GCM-SHA256 -www")
+        let server = try OpenSSLServer(issued, in: authority.directory, "-tls1_2 -cipher AES128-GCM-SHA256 -www")
         defer { server.stop() }
         let tls = "ca: \(authority.certificate), server_name: old.example"
         try await serve(yaml: yaml(server.address, tls: tls)) { node in

@@ -21,12 +21,12 @@ struct TLSBackendTests {
     /// Runs nginx with a certificate for these names, and passes it and its CA to `body`.
     private func secured(
         _ names: String,
-        _ more: (Authority) -> String = { _ in "" },
-        _ body: (SecureBackend, Authority) async throws -> Void
+        _ more: (OpenSSLTestCA) -> String = { _ in "" },
+        _ body: (NginxTLSBackend, OpenSSLTestCA) async throws -> Void
     ) async throws {
-        let authority = try Authority()
+        let authority = try OpenSSLTestCA()
         defer { authority.remove() }
-        let backend = try SecureBackend(try authority.issue("backend", names), more(authority))
+        let backend = try NginxTLSBackend(try authority.issue("backend", names), more(authority))
         defer { backend.stop() }
         try await body(backend, authority)
     }
@@ -70,12 +70,12 @@ struct TLSBackendTests {
 
     @Test("an IP address or common name in the certificate does not match a host name")
     func addressIsNoName() async throws {
-        let authority = try Authority()
+        let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         for (file, names) in [("address", "IP:127.0.0.1"), ("common", "")] {
             for host in ["localhost", "app.example"] {
                 let issued = try authority.issue(file, names, subject: "/CN=\(host)")
-                let backend = try SecureBackend(issued)
+                let backend = try NginxTLSBackend(issued)
                 defer { backend.stop() }
                 let tls = "{ca: \(authority.certificate), server_name: \(host)}"
                 let bare = "{ca: \(authority.certificate)}"
@@ -107,11 +107,11 @@ struct TLSBackendTests {
 
     @Test("a missing client certificate is reported even though the alert follows the handshake")
     func refusedLate() async throws {
-        let authority = try Authority()
+        let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         let issued = try authority.issue("a", "DNS:a.example")
         let demand = "-tls1_3 -www -Verify 1 -verify_return_error -CAfile \(authority.certificate)"
-        let server = try SecureServer(issued, in: authority.directory, demand)
+        let server = try OpenSSLServer(issued, in: authority.directory, demand)
         defer { server.stop() }
         let tls = "{ca: \(authority.certificate), server_name: a.example}"
         try await serve(yaml: yaml([server.address], tls: tls)) { node in
@@ -124,7 +124,7 @@ struct TLSBackendTests {
 
     @Test("an untrusted or mismatched certificate gets 502, and another backend is tried")
     func unverified() async throws {
-        let other = try Authority("Another")
+        let other = try OpenSSLTestCA("Another")
         defer { other.remove() }
         try await secured("DNS:app.example") { backend, authority in
             for tls in [
@@ -139,7 +139,7 @@ struct TLSBackendTests {
                     #expect(try await node.metric(series) == 1)
                 }
             }
-            let stranger = try SecureBackend(try other.issue("stranger", "DNS:app.example"))
+            let stranger = try NginxTLSBackend(try other.issue("stranger", "DNS:app.example"))
             defer { stranger.stop() }
             let tls = "{ca: \(authority.certificate), server_name: app.example}"
             try await serve(yaml: yaml([stranger.address, backend.address], tls: tls)) { node in
@@ -163,7 +163,7 @@ struct TLSBackendTests {
 
     @Test("the client certificate is presented when a backend requests one")
     func clientCertificate() async throws {
-        let demand: (Authority) -> String = { "ssl_client_certificate \($0.certificate); ssl_verify_client on;" }
+        let demand: (OpenSSLTestCA) -> String = { "ssl_client_certificate \($0.certificate); ssl_verify_client on;" }
         try await secured("DNS:app.example", demand) { backend, authority in
             let mine = try authority.issue("mine", "DNS:node.example")
             let tls = "ca: \(authority.certificate), server_name: app.example"
@@ -213,7 +213,7 @@ struct TLSBackendTests {
 
     @Test("checks are made over TLS, and a certificate that does not verify fails them", arguments: ["http", "tcp"])
     func checks(type: String) async throws {
-        let other = try Authority("Another")
+        let other = try OpenSSLTestCA("Another")
         defer { other.remove() }
         try await secured("DNS:app.example") { backend, authority in
             let check = "health_check: {type: \(type), interval: 100ms, timeout: 10s, unhealthy_threshold: 1}"
@@ -234,12 +234,12 @@ struct TLSBackendTests {
 
     @Test("a close-delimited body without close_notify counts as truncated")
     func untilClose() async throws {
-        let authority = try Authority()
+        let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         let issued = try authority.issue("a", "DNS:a.example")
         let size = 16 << 20
         _ = try authority.directory.write("large", String(repeating: "x", count: size))
-        let server = try SecureServer(issued, in: authority.directory, "-WWW -naccept 2")
+        let server = try OpenSSLServer(issued, in: authority.directory, "-WWW -naccept 2")
         defer { server.stop() }
         try await serve(yaml: yaml([server.address], tls: "{verify: false}")) { node in
             let whole = try node.get("/large")

@@ -8,7 +8,7 @@ struct TLSChoiceTests {
 
     @Test("each client gets a key type it supports, in any certificate order")
     func keyKinds() async throws {
-        let authority = try Authority()
+        let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         let ecdsa = try authority.issue("ecdsa", "DNS:a.example")
         let rsa = try authority.issue("rsa", "DNS:a.example", key: ["rsa:2048"])
@@ -18,13 +18,13 @@ struct TLSChoiceTests {
                 let port = node.port
                 let old = ["-tls1_2", "-cipher"]
                 let clients = [
-                    ("rsa", try SecureClient.report(port, old[0], old[1], "ECDHE-RSA-AES128-GCM-SHA256")),
-                    ("ecdsa", try SecureClient.report(port, old[0], old[1], "ECDHE-ECDSA-AES128-GCM-SHA256")),
-                    ("rsa", try SecureClient.report(port, "-tls1_3", "-sigalgs", "rsa_pss_rsae_sha256")),
-                    ("ecdsa", try SecureClient.report(port, "-tls1_3", "-sigalgs", "ecdsa_secp256r1_sha256")),
+                    ("rsa", try OpenSSLClient.report(port, old[0], old[1], "ECDHE-RSA-AES128-GCM-SHA256")),
+                    ("ecdsa", try OpenSSLClient.report(port, old[0], old[1], "ECDHE-ECDSA-AES128-GCM-SHA256")),
+                    ("rsa", try OpenSSLClient.report(port, "-tls1_3", "-sigalgs", "rsa_pss_rsae_sha256")),
+                    ("ecdsa", try OpenSSLClient.report(port, "-tls1_3", "-sigalgs", "ecdsa_secp256r1_sha256")),
                 ]
                 for (name, report) in clients { #expect(report.contains("subject=CN = \(name)"), "\(report)") }
-                let client = try SecureClient(port, ["-tls1_3", "-sigalgs", "rsa_pss_rsae_sha256"])
+                let client = try OpenSSLClient(port, ["-tls1_3", "-sigalgs", "rsa_pss_rsae_sha256"])
                 #expect(try client.get().status == 200)
             }
         }
@@ -32,7 +32,7 @@ struct TLSChoiceTests {
 
     @Test("a client that disconnects before its ClientHello is counted at once")
     func goneClient() async throws {
-        let authority = try Authority()
+        let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         let list = [try authority.issue("a", "DNS:a.example"), try authority.issue("b", "DNS:b.example")]
             .map(\.yaml).joined(separator: ", ")
@@ -46,15 +46,15 @@ struct TLSChoiceTests {
 
     @Test("a TCP listener negotiates its configured ALPN protocols and rejects others")
     func applicationProtocols() async throws {
-        let authority = try Authority()
+        let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         let issued = try authority.issue("a", "DNS:a.example")
         let listener = "protocol: tcp\ntls: {certificates: [\(issued.yaml)], alpn: [postgresql, h2]}"
         try await serve(.answering(), listener: listener, rest: admin) { node in
-            let agreed = try SecureClient.report(node.port, "-alpn", "h2,postgresql")
+            let agreed = try OpenSSLClient.report(node.port, "-alpn", "h2,postgresql")
             #expect(agreed.contains("ALPN protocol: postgresql"))
-            #expect(try SecureClient.report(node.port).contains("No ALPN negotiated"))
-            let refused = try SecureClient.report(node.port, "-alpn", "http/1.1")
+            #expect(try OpenSSLClient.report(node.port).contains("No ALPN negotiated"))
+            let refused = try OpenSSLClient.report(node.port, "-alpn", "http/1.1")
             #expect(refused.contains("Cipher is (NONE)"))
             let metric = #"apus_tls_handshake_failures_total{listener="web",reason="no_application_protocol"}"#
             try await node.until(metric, is: 1)
@@ -63,7 +63,7 @@ struct TLSChoiceTests {
 
     @Test("a request for another certificate's host is misdirected, unless a trusted proxy sends it")
     func misdirected() async throws {
-        let authority = try Authority()
+        let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         let list = [try authority.issue("a", "DNS:a.example"), try authority.issue("b", "DNS:b.example")]
             .map(\.yaml).joined(separator: ", ")
@@ -92,11 +92,11 @@ struct TLSChoiceTests {
 
     @Test("each backend of a pool chooses the version of HTTP")
     func chosenVersions() async throws {
-        let authority = try Authority()
+        let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         let issued = try authority.issue("b", "IP:127.0.0.1")
         for (words, version) in [("http2", "HTTP/2.0"), ("", "HTTP/1.1")] {
-            let backend = try SecureBackend(issued, "add_header X-Version $server_protocol;", listen: words)
+            let backend = try NginxTLSBackend(issued, "add_header X-Version $server_protocol;", listen: words)
             defer { backend.stop() }
             let yaml = """
                 listeners: {web: {address: "127.0.0.1:0", pool: main}}

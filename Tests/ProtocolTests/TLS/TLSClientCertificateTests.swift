@@ -8,9 +8,9 @@ struct TLSClientCertificateTests {
     private func asking(
         _ backend: Backend,
         mode: String,
-        _ body: (RunningNode, Authority, [String]) async throws -> Void
+        _ body: (RunningNode, OpenSSLTestCA, [String]) async throws -> Void
     ) async throws {
-        let authority = try Authority()
+        let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         let issued = try authority.issue("a", "DNS:a.example")
         let mine = try authority.issue(
@@ -36,7 +36,7 @@ struct TLSClientCertificateTests {
         let backend = try Backend.answering()
         try await asking(backend, mode: "required") { node, _, mine in
             for version in ["-tls1_2", "-tls1_3"] {
-                let client = try SecureClient(node.port, mine + [version])
+                let client = try OpenSSLClient(node.port, mine + [version])
                 #expect(try client.exchange(Request.get("/", spoofed)).status == 200)
             }
             for request in backend.requests {
@@ -65,11 +65,11 @@ struct TLSClientCertificateTests {
         let backend = try Backend.answering()
         try await asking(backend, mode: "required") { node, authority, _ in
             let mine = try authority.issue("other", "", subject: subject)
-            let client = try SecureClient(node.port, ["-cert", mine.certificate, "-key", mine.key])
+            let client = try OpenSSLClient(node.port, ["-cert", mine.certificate, "-key", mine.key])
             #expect(try client.get().status == 200)
             let value = backend.requests.first?["x-forwarded-client-cert"] ?? ""
             let words = ["openssl", "x509", "-in", mine.certificate, "-noout", "-subject", "-nameopt", "RFC2253"]
-            let expected = try Peer(words: words).end().text.dropFirst("subject=".count).split(separator: "\n").first
+            let expected = try ExternalProgram(words: words).end().text.dropFirst("subject=".count).split(separator: "\n").first
             #expect(value.hasSuffix(#";Subject="\#(try #require(expected))";URI="#), "\(value)")
         }
     }
@@ -79,7 +79,7 @@ struct TLSClientCertificateTests {
         let backend = try Backend.answering()
         try await asking(backend, mode: "required") { node, authority, _ in
             let mine = try authority.issue("other", "", subject: "/organizationIdentifier=id/CN=one")
-            let client = try SecureClient(node.port, ["-cert", mine.certificate, "-key", mine.key])
+            let client = try OpenSSLClient(node.port, ["-cert", mine.certificate, "-key", mine.key])
             #expect(try client.get().status == 200)
             let value = backend.requests.first?["x-forwarded-client-cert"] ?? ""
             #expect(value.hasSuffix(#"Subject="CN=one,2.5.4.97=#0C026964";URI="#), "\(value)")
@@ -93,14 +93,14 @@ struct TLSClientCertificateTests {
             let session = "\(authority.directory.path)/session"
             let mine = try authority.issue("short", seconds: 8)
             let words = ["-cert", mine.certificate, "-key", mine.key]
-            let first = try SecureClient(node.port, words + ["-sess_out", session])
+            let first = try OpenSSLClient(node.port, words + ["-sess_out", session])
             #expect(try first.exchange(Request.get("/", "Connection: close")).status == 200)
             _ = try first.peer.end()
             let deadline = ContinuousClock.now + .seconds(TestSocket.deadlineSeconds)
             var count = 1
             while true {
                 try #require(ContinuousClock.now < deadline, "sessions go on")
-                let next = try SecureClient(node.port, ["-sess_in", session])
+                let next = try OpenSSLClient(node.port, ["-sess_in", session])
                 try? next.send(Request.get())
                 guard let answer = try? next.response() else { break }
                 #expect(answer.status == 200)
@@ -119,10 +119,10 @@ struct TLSClientCertificateTests {
         let backend = try Backend.answering()
         try await asking(backend, mode: "required") { node, authority, mine in
             let session = "\(authority.directory.path)/session"
-            let first = try SecureClient(node.port, mine + ["-sess_out", session])
+            let first = try OpenSSLClient(node.port, mine + ["-sess_out", session])
             #expect(try first.exchange(Request.get("/", "Connection: close")).status == 200)
             _ = try first.peer.end()
-            let second = try SecureClient(node.port, ["-sess_in", session])
+            let second = try OpenSSLClient(node.port, ["-sess_in", session])
             #expect(try second.get().status == 200)
             let values = backend.requests.map { $0["x-forwarded-client-cert"] }
             #expect(values.count == 2 && values[0] != nil && values[0] == values[1])
@@ -134,16 +134,16 @@ struct TLSClientCertificateTests {
         let failures = #"apus_tls_handshake_failures_total{listener="web",reason="client_certificate"}"#
         let backend = try Backend.answering()
         try await asking(backend, mode: "required") { node, _, _ in
-            let client = try SecureClient(node.port)
+            let client = try OpenSSLClient(node.port)
             try? client.send(Request.get())
             #expect((try? client.response()) == nil)
             try await node.until(failures, is: 1)
         }
         let other = try Backend.answering()
         try await asking(other, mode: "optional") { node, _, mine in
-            let without = try SecureClient(node.port)
+            let without = try OpenSSLClient(node.port)
             #expect(try without.exchange(Request.get("/", spoofed)).status == 200)
-            let with = try SecureClient(node.port, mine)
+            let with = try OpenSSLClient(node.port, mine)
             #expect(try with.get().status == 200)
             let values = other.requests.map { $0.values("x-forwarded-client-cert").count }
             #expect(values == [0, 1])
@@ -153,12 +153,12 @@ struct TLSClientCertificateTests {
 
     @Test("a certificate from another CA is rejected, even in optional mode", arguments: ["required", "optional"])
     func wrongAuthority(mode: String) async throws {
-        let stranger = try Authority("Stranger")
+        let stranger = try OpenSSLTestCA("Stranger")
         defer { stranger.remove() }
         let theirs = try stranger.issue("theirs", "DNS:client.example")
         let backend = try Backend.answering()
         try await asking(backend, mode: mode) { node, _, _ in
-            let client = try SecureClient(node.port, ["-cert", theirs.certificate, "-key", theirs.key])
+            let client = try OpenSSLClient(node.port, ["-cert", theirs.certificate, "-key", theirs.key])
             try? client.send(Request.get())
             #expect((try? client.response()) == nil)
             try await node.until(

@@ -8,16 +8,16 @@ import Testing
 
 /// The diagnostics of `apus check` for certificates and keys.
 @Suite("Checks of TLS files")
-struct TLSFileCheckTests {
+struct TLSFileValidatorTests {
     /// Runs with a good certificate.
-    private func issued(_ body: (Authority, Authority.Issued) throws -> Void) throws {
-        let authority = try Authority()
+    private func issued(_ body: (OpenSSLTestCA, OpenSSLTestCA.Issued) throws -> Void) throws {
+        let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         try body(authority, try authority.issue("a", "DNS:a.example"))
     }
 
     private func problems(_ file: ConfiguredFile, strict: Bool = true, days: Int = 0) -> [FileProblem] {
-        TLSFileCheck.problems(of: file, now: Int(time(nil)) + days * 86_400, isStrict: strict)
+        TLSFileValidator.problems(of: file, now: Int(time(nil)) + days * 86_400, isStrict: strict)
     }
 
     @Test("valid files have no problems")
@@ -44,7 +44,7 @@ struct TLSFileCheckTests {
 
     @Test("all certificates in a file and their order are checked")
     func chains() throws {
-        let other = try Authority("Another")
+        let other = try OpenSSLTestCA("Another")
         defer { other.remove() }
         try issued { authority, issued in
             let leaf = try authority.directory.text(of: "a.pem")
@@ -99,7 +99,7 @@ struct TLSFileCheckTests {
                 }
             }
             let sealed = "\(authority.directory.path)/sealed.key"
-            _ = try Peer("openssl", "ec", "-in", issued.key, "-out", sealed, "-aes256", "-passout", "pass:secret").end()
+            _ = try ExternalProgram("openssl", "ec", "-in", issued.key, "-out", sealed, "-aes256", "-passout", "pass:secret").end()
             let locked = problems(.key(sealed, certificate: issued.certificate))
             #expect(locked.first?.message.hasSuffix("use one without a passphrase") == true)
             let large = try authority.directory.write("large", String(repeating: "x", count: 2 << 20))

@@ -47,15 +47,15 @@ struct TLSHalfCloseTests {
         ["http", "tcp"]
     )
     func answered(orderly: Bool, by protocol: String) async throws {
-        let authority = try Authority()
+        let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         let issued = try authority.issue("a", "DNS:a.example")
-        let gate = Gate()
+        let gate = ThreadLatch()
         let body = String(repeating: "x", count: 1 << 20)
         let backend = try Backend { connection in
             while try connection.request() != nil {
                 try gate.pass()
-                try connection.send(Answer.ok(body))
+                try connection.send(RawResponse.ok(body))
             }
         }
         try await serve(backend, listener: "protocol: \(`protocol`)\ntls: {certificates: [\(issued.yaml)]}") { node in
@@ -70,7 +70,7 @@ struct TLSHalfCloseTests {
 
     @Test("a half-close works in a tunnel too", arguments: [true, false])
     func tunnelled(orderly: Bool) async throws {
-        let authority = try Authority()
+        let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         let issued = try authority.issue("a", "DNS:a.example")
         let backend = try Backend { connection in

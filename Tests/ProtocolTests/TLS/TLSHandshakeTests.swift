@@ -12,7 +12,7 @@ struct TLSHandshakeTests {
 
     /// Runs a node whose clients speak TLS.
     private func secured(_ more: String = "", _ body: (RunningNode) async throws -> Void) async throws {
-        let authority = try Authority()
+        let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         let issued = try authority.issue("a", "DNS:a.example")
         let listener = "tls: {certificates: [\(issued.yaml)]\(more)}"
@@ -22,7 +22,7 @@ struct TLSHandshakeTests {
     @Test("a plaintext request is redirected to HTTPS and affects only its connection")
     func plainRequest() async throws {
         try await secured { node in
-            let secure = try SecureClient(node.port)
+            let secure = try OpenSSLClient(node.port)
             #expect(try secure.get().status == 200)
             let plain = try node.client()
             try plain.send("GET /a%20b?c=1 HTTP/1.1\r\nHost: a.example:8443\r\n")
@@ -59,7 +59,7 @@ struct TLSHandshakeTests {
             #expect((try? slow.hasEnded()) != false)
             try await node.until(failures("timeout"), is: 2)
             // The timeout applies only to the handshake.
-            let client = try SecureClient(node.port)
+            let client = try OpenSSLClient(node.port)
             #expect(try client.get().status == 200)
         }
     }
@@ -82,7 +82,7 @@ struct TLSHandshakeTests {
         try await secured(", handshakes: {limit: 2}") { node in
             let silent = try (0..<3).map { _ in try node.client() }
             #expect((try? silent[0].hasEnded()) != false)
-            let client = try SecureClient(node.port)
+            let client = try OpenSSLClient(node.port)
             #expect(try client.get().status == 200)
             #expect((try? silent[1].hasEnded()) != false)
             try await node.until(failures("limit"), is: 2)
@@ -96,7 +96,7 @@ struct TLSHandshakeTests {
     @Test("a client that rejects the certificate is counted")
     func refusal() async throws {
         try await secured { node in
-            let authority = try Authority("Another")
+            let authority = try OpenSSLTestCA("Another")
             defer { authority.remove() }
             // With TLS 1.3, curl sends its alert unencrypted, so the server does not recognize it as an alert.
             let answer = try curl(

@@ -6,19 +6,19 @@ import Testing
 @Suite("An intermediate CA trusted without its root")
 struct TLSIntermediateTests {
     /// Calls `body` with two intermediate CAs of the same root.
-    private func certified(_ body: (_ trusted: Authority, _ other: Authority) async throws -> Void) async throws {
-        let root = try Authority("Root")
-        let (trusted, other) = (try Authority("Trusted", under: root), try Authority("Other", under: root))
+    private func certified(_ body: (_ trusted: OpenSSLTestCA, _ other: OpenSSLTestCA) async throws -> Void) async throws {
+        let root = try OpenSSLTestCA("Root")
+        let (trusted, other) = (try OpenSSLTestCA("Trusted", under: root), try OpenSSLTestCA("Other", under: root))
         defer { for authority in [root, trusted, other] { authority.remove() } }
         try await body(trusted, other)
     }
 
     /// Returns a certificate chained with that of its CA.
-    private func chained(_ issued: Authority.Issued, _ authority: Authority) throws -> Authority.Issued {
+    private func chained(_ issued: OpenSSLTestCA.Issued, _ authority: OpenSSLTestCA) throws -> OpenSSLTestCA.Issued {
         let texts = try [issued.certificate, authority.certificate].map { path in
-            String(decoding: try NamedFile(path: path, sizeMax: 1 << 20, isRegular: true).bytes, as: UTF8.self)
+            String(decoding: try FileContents(path: path, sizeMax: 1 << 20, isRegular: true).bytes, as: UTF8.self)
         }
-        return Authority.Issued(
+        return OpenSSLTestCA.Issued(
             certificate: try authority.directory.write("chain.pem", texts.joined()),
             key: issued.key
         )
@@ -39,9 +39,9 @@ struct TLSIntermediateTests {
             let good = try trusted.issue("good", "")
             try await serve(.answering(), listener: listener) { node in
                 for version in ["-tls1_2", "-tls1_3"] {
-                    func answer(_ shown: Authority.Issued, _ more: [String] = []) throws -> Int {
+                    func answer(_ shown: OpenSSLTestCA.Issued, _ more: [String] = []) throws -> Int {
                         let words = [version, "-cert", shown.certificate, "-key", shown.key] + more
-                        return try SecureClient(node.port, words).get().status
+                        return try OpenSSLClient(node.port, words).get().status
                     }
                     #expect(try answer(good) == 200)
                     #expect(try answer(good, ["-cert_chain", trusted.certificate]) == 200)
@@ -59,8 +59,8 @@ struct TLSIntermediateTests {
 
     @Test("verify_depth limits the chain length of clients and backends", arguments: [0, 1])
     func depth(_ depth: Int) async throws {
-        let root = try Authority("Root")
-        let middle = try Authority("Middle", under: root)
+        let root = try OpenSSLTestCA("Root")
+        let middle = try OpenSSLTestCA("Middle", under: root)
         defer { for authority in [root, middle] { authority.remove() } }
         let own = try root.issue("a", "DNS:a.example")
         let (near, far) = (try root.issue("near", ""), try middle.issue("far", ""))
@@ -70,14 +70,14 @@ struct TLSIntermediateTests {
               client_certificates: {ca: \(root.certificate), verify_depth: \(depth)}
             """
         try await serve(.answering(), listener: listener) { node in
-            func status(_ shown: Authority.Issued, above: Authority) -> Int? {
+            func status(_ shown: OpenSSLTestCA.Issued, above: OpenSSLTestCA) -> Int? {
                 let words = ["-cert", shown.certificate, "-key", shown.key, "-cert_chain", above.certificate]
-                return try? SecureClient(node.port, words).get().status
+                return try? OpenSSLClient(node.port, words).get().status
             }
             #expect(status(near, above: root) == 200)
             #expect(status(far, above: middle) == (depth == 1 ? 200 : nil))
         }
-        let backend = try SecureBackend(try chained(try middle.issue("backend", "IP:127.0.0.1"), middle))
+        let backend = try NginxTLSBackend(try chained(try middle.issue("backend", "IP:127.0.0.1"), middle))
         defer { backend.stop() }
         let yaml = """
             listeners: {web: {address: "127.0.0.1:0", pool: main}}
@@ -96,7 +96,7 @@ struct TLSIntermediateTests {
                 (trusted, "IP:127.0.0.1", "localhost", 502), (other, "DNS:app.example", "app.example", 502),
             ] {
                 let issued = try chained(try authority.issue("backend", names), authority)
-                let backend = try SecureBackend(issued)
+                let backend = try NginxTLSBackend(issued)
                 defer { backend.stop() }
                 let tls = "{ca: \(trusted.certificate)\(name.isEmpty ? "" : ", server_name: \(name)")}"
                 let yaml = """

@@ -14,11 +14,11 @@ struct TLSProxyHeaderTests {
         """
 
     /// Runs an nginx that expects a PROXY header followed by TLS.
-    private func announced(_ body: (SecureBackend, _ pool: String) async throws -> Void) async throws {
-        let authority = try Authority()
+    private func announced(_ body: (NginxTLSBackend, _ pool: String) async throws -> Void) async throws {
+        let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         let issued = try authority.issue("backend", "DNS:app.example")
-        let backend = try SecureBackend(issued, Self.who, listen: "proxy_protocol")
+        let backend = try NginxTLSBackend(issued, Self.who, listen: "proxy_protocol")
         defer { backend.stop() }
         let tls = "{ca: \(authority.certificate), server_name: app.example}"
         try await body(backend, "backends: [\"\(backend.address)\"], tls: \(tls)")
@@ -26,10 +26,10 @@ struct TLSProxyHeaderTests {
 
     @Test("the PROXY header precedes the handshake, whose timeout starts after it")
     func fromFront() async throws {
-        let authority = try Authority()
+        let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         let issued = try authority.issue("a", "DNS:a.example")
-        let backend = try Backend.answering(Answer.ok("secret"))
+        let backend = try Backend.answering(RawResponse.ok("secret"))
         let listener = """
             accept_proxy: [127.0.0.2]
             tls: {certificates: [\(issued.yaml)], handshakes: {limit: 1, timeout: 1s}}
@@ -54,7 +54,7 @@ struct TLSProxyHeaderTests {
                 #expect(answer.status == 0 && answer.text == "secret", "\(answer)")
             }
             #expect(backend.requests.last?["x-forwarded-proto"] == "https")
-            let other = try SecureClient(node.port)
+            let other = try OpenSSLClient(node.port)
             #expect(try other.get().status == 200)
             #expect(try await node.metric(failures("limit")) == 0)
             #expect(try await node.metric(failures("timeout")) == 0)
@@ -91,11 +91,11 @@ struct TLSProxyHeaderTests {
 
     @Test("mirrors use the PROXY protocol and TLS too", arguments: ["", ", send_proxy: v1", ", send_proxy: v2"])
     func mirrored(more: String) async throws {
-        let authority = try Authority()
+        let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         let issued = try authority.issue("backend", "DNS:app.example")
         let isAnnounced = !more.isEmpty
-        let shadow = try SecureBackend(issued, isAnnounced ? Self.who : "", listen: isAnnounced ? "proxy_protocol" : "")
+        let shadow = try NginxTLSBackend(issued, isAnnounced ? Self.who : "", listen: isAnnounced ? "proxy_protocol" : "")
         defer { shadow.stop() }
         let main = try Backend.answering()
         let yaml = """
@@ -122,7 +122,7 @@ struct TLSProxyHeaderTests {
         let shadow = try Backend { connection in
             guard let line = try connection.stream.readLine() else { return }
             headers.update { $0.append(String(line.split(separator: " ")[2])) }
-            while try connection.request() != nil { try connection.send(Answer.ok()) }
+            while try connection.request() != nil { try connection.send(RawResponse.ok()) }
         }
         let main = try Backend.answering()
         let yaml = """

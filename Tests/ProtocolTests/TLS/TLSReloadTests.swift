@@ -12,33 +12,33 @@ struct TLSReloadTests {
 
     @Test("a reload reads certificates anew, and connections stay")
     func reload() async throws {
-        let authority = try Authority()
+        let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         let issued = try authority.issue("one", "DNS:a.example")
         let listener = "tls: {certificates: [\(issued.yaml)]}"
         try await serve(.answering(), listener: listener) { node in
-            let client = try SecureClient(node.port)
+            let client = try OpenSSLClient(node.port)
             #expect(try client.get().status == 200)
             _ = try authority.issue("one", "DNS:a.example", subject: "/CN=two")
             await node.reloadAsItIs()
-            #expect(try SecureClient.certificate(node.port, name: "a.example") == "two")
+            #expect(try OpenSSLClient.certificate(node.port, name: "a.example") == "two")
             #expect(try client.get().status == 200)
         }
     }
 
     @Test("files that change are noticed without a reload, and connections stay")
     func change() async throws {
-        let authority = try Authority()
+        let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         let issued = try authority.issue("one", "DNS:a.example")
         let listener = "tls: {certificates: [\(issued.yaml)]}"
         try await serve(.answering(), listener: listener, rest: #"admin: {address: "127.0.0.1:0"}"#) { node in
-            let client = try SecureClient(node.port)
+            let client = try OpenSSLClient(node.port)
             #expect(try client.get().status == 200)
             #expect(try await node.metric(expiry + issued.certificate + "\"}") > 1_700_000_000)
             _ = try authority.issue("one", "DNS:a.example", subject: "/CN=two")
             let deadline = ContinuousClock.now + .seconds(TestSocket.deadlineSeconds)
-            while try SecureClient.certificate(node.port, name: "a.example") != "two" {
+            while try OpenSSLClient.certificate(node.port, name: "a.example") != "two" {
                 try #require(ContinuousClock.now < deadline, "the change is not noticed")
             }
             #expect(try client.get().status == 200)
@@ -47,7 +47,7 @@ struct TLSReloadTests {
 
     @Test("a listener gets TLS by a reload, and loses it by another")
     func listenerChanges() async throws {
-        let authority = try Authority()
+        let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         let issued = try authority.issue("one", "DNS:a.example")
         let backend = try Backend.answering()
@@ -63,7 +63,7 @@ struct TLSReloadTests {
             let plain = try node.client()
             #expect(try plain.get().status == 200)
             try await node.reload(yaml(", tls: {certificates: [\(issued.yaml)]}"))
-            let secure = try SecureClient(node.port)
+            let secure = try OpenSSLClient(node.port)
             #expect(try secure.get().status == 200)
             #expect(try plain.get().status == 200)
             try await node.reload(yaml(""))
@@ -75,21 +75,21 @@ struct TLSReloadTests {
 
     @Test("a reload with an invalid certificate is rejected and changes nothing")
     func badReload() async throws {
-        let authority = try Authority()
+        let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         let issued = try authority.issue("one", "DNS:a.example")
         let listener = "tls: {certificates: [\(issued.yaml)]}"
         try await serve(.answering(), listener: listener) { node in
             _ = try authority.directory.write("one.pem", "nonsense")
             await node.reloadAsItIs()
-            let client = try SecureClient(node.port, ["-CAfile", authority.certificate, "-verify_return_error"])
+            let client = try OpenSSLClient(node.port, ["-CAfile", authority.certificate, "-verify_return_error"])
             #expect(try client.get().status == 200)
         }
     }
 
     @Test("files read for a reload take effect only when applied")
     func readFirst() throws {
-        let (one, two) = (try Authority("One"), try Authority("Two"))
+        let (one, two) = (try OpenSSLTestCA("One"), try OpenSSLTestCA("Two"))
         defer {
             one.remove()
             two.remove()
@@ -108,7 +108,7 @@ struct TLSReloadTests {
 
     @Test("an invalid file is reported once, on the second check, and the old certificate stays in use")
     func badFile() throws {
-        let authority = try Authority()
+        let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         let one = try authority.issue("one", "DNS:a.example")
         let files = CertificateFiles(certificate: one.certificate, key: one.key)

@@ -13,14 +13,14 @@ struct TLSRevocationTests {
     private static let end =
         #"apus_tls_revocation_list_expiry_timestamp_seconds{listener="web",authority="CN=Test Authority"}"#
 
-    private func isServed(_ client: SecureClient) -> Bool {
+    private func isServed(_ client: OpenSSLClient) -> Bool {
         try? client.send(Request.get())
         return (try? client.response())?.status == 200
     }
 
     @Test("a new CRL rejects a certificate at once, even on open connections and resumed sessions")
     func revoked() async throws {
-        let authority = try Authority()
+        let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         let issued = try authority.issue("a", "DNS:a.example")
         let (good, bad) = (try authority.issue("good", ""), try authority.issue("bad", ""))
@@ -30,12 +30,12 @@ struct TLSRevocationTests {
               client_certificates: {ca: \(authority.certificate), crl: \(try authority.revoke())}
             """
         try await serve(.answering(), listener: listener, rest: #"admin: {address: "127.0.0.1:0"}"#) { node in
-            func words(_ who: Authority.Issued) -> [String] { ["-cert", who.certificate, "-key", who.key] }
+            func words(_ who: OpenSSLTestCA.Issued) -> [String] { ["-cert", who.certificate, "-key", who.key] }
             let session = "\(authority.directory.path)/session"
-            let first = try SecureClient(node.port, words(bad) + ["-sess_out", session])
+            let first = try OpenSSLClient(node.port, words(bad) + ["-sess_out", session])
             #expect(try first.exchange(Request.get("/", "Connection: close")).status == 200)
             _ = try first.peer.end()
-            let kept = try SecureClient(node.port, words(bad))
+            let kept = try OpenSSLClient(node.port, words(bad))
             #expect(try kept.get()["connection"] != "close")
             _ = try authority.revoke([bad])
             let deadline = ContinuousClock.now + .seconds(TestSocket.deadlineSeconds)
@@ -43,10 +43,10 @@ struct TLSRevocationTests {
                 try #require(ContinuousClock.now < deadline, "the change is not noticed")
             }
             for version in ["-tls1_2", "-tls1_3"] {
-                #expect(!isServed(try SecureClient(node.port, words(bad) + [version])))
-                #expect(isServed(try SecureClient(node.port, words(good) + [version])))
+                #expect(!isServed(try OpenSSLClient(node.port, words(bad) + [version])))
+                #expect(isServed(try OpenSSLClient(node.port, words(good) + [version])))
             }
-            #expect(!isServed(try SecureClient(node.port, ["-sess_in", session])))
+            #expect(!isServed(try OpenSSLClient(node.port, ["-sess_in", session])))
             try await node.until(Self.failures, is: 3)
             let now = Int(time(nil))
             #expect(try await (now - 3_600...now + 3_600).contains(node.metric(Self.end)))
@@ -55,7 +55,7 @@ struct TLSRevocationTests {
 
     @Test("a CRL problem that rejects clients is logged at once and then hourly")
     func refusals() throws {
-        let authority = try Authority()
+        let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         let own = try authority.issue("a", "DNS:a.example")
         var configured = Listener.TLS(
@@ -83,14 +83,14 @@ struct TLSRevocationTests {
 
     @Test("validation reports CAs without a valid CRL, and invalid CRL files")
     func checks() throws {
-        let (authority, other) = (try Authority(), try Authority("Another"))
+        let (authority, other) = (try OpenSSLTestCA(), try OpenSSLTestCA("Another"))
         defer {
             authority.remove()
             other.remove()
         }
         func problems(_ path: String, of file: String, days: Int = 0) -> [FileProblem] {
             let now = Int(time(nil)) + days * 86_400
-            return TLSFileCheck.problems(of: .revocations(path, authorities: file), now: now, isStrict: true)
+            return TLSFileValidator.problems(of: .revocations(path, authorities: file), now: now, isStrict: true)
         }
         let list = try authority.revoke()
         #expect(problems(list, of: authority.certificate) == [])

@@ -13,7 +13,7 @@ struct TLSRouteTests {
         pool: String = "",
         _ body: (RunningNode, Backend) async throws -> Void
     ) async throws {
-        let authority = try Authority()
+        let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         let issued = try authority.issue("a", "DNS:a.example")
         let backend = try Backend.answering(
@@ -32,7 +32,7 @@ struct TLSRouteTests {
             "{match: {path: /plain}, redirect: {scheme: http}}", "{pool: main}",
         ]
         try await secured(routes) { node, backend in
-            let client = try SecureClient(node.port)
+            let client = try OpenSSLClient(node.port)
             #expect(try client.get("/").status == 200)
             #expect(backend.requests.last?.values("x-forwarded-proto") == ["https"])
             let request = "GET /old?q HTTP/1.1\r\nHost: a.example:8443\r\n\r\n"
@@ -58,7 +58,7 @@ struct TLSRouteTests {
             #expect(try node.client().get("/", secure)["location"] == "https://a.example/")
         }
         try await secured(routes, listener: "\n    trusted_proxies: [127.0.0.1]") { node, _ in
-            let proxy = try SecureClient(node.port)
+            let proxy = try OpenSSLClient(node.port)
             #expect(try proxy.get("/").status == 200)
             #expect(try proxy.exchange(Request.get("/", "X-Forwarded-Proto: http")).status == 301)
         }
@@ -77,7 +77,7 @@ struct TLSRouteTests {
             "{\(match("/pool")), pool: main}",
         ]
         try await secured(routes, tls: ", hsts: {max_age: 60s}") { node, _ in
-            let client = try SecureClient(node.port)
+            let client = try OpenSSLClient(node.port)
             let expected: KeyValuePairs = [
                 "/redirect": ["max-age=60"], "/fixed": ["max-age=60"], "/own": ["max-age=5"], "/set": ["max-age=6"],
                 "/remove": [], "/other": ["max-age=60"], "/gone": [], "/pool": ["max-age=60"], "/none": ["max-age=60"],
@@ -91,7 +91,7 @@ struct TLSRouteTests {
     @Test("the sticky cookie is Secure")
     func cookie() async throws {
         try await secured(["{pool: main}"], pool: "sticky: {cookie: {}}") { node, _ in
-            let client = try SecureClient(node.port)
+            let client = try OpenSSLClient(node.port)
             #expect(try client.get()["set-cookie"]?.hasSuffix("; Secure") == true)
         }
     }
@@ -106,12 +106,12 @@ struct TLSRouteTests {
             _ = try node.client().get("/", said)
             #expect(backend.requests.map { $0.values("x-forwarded-client-cert") } == [["Hash=1"], []])
         }
-        let authority = try Authority()
+        let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         let asks = ", client_certificates: {ca: \(authority.certificate), mode: optional}"
         let trusting = "\n    trusted_proxies: [127.0.0.1]"
         try await secured(["{pool: main}"], tls: asks, listener: trusting) { node, backend in
-            let proxy = try SecureClient(node.port)
+            let proxy = try OpenSSLClient(node.port)
             #expect(try proxy.exchange(Request.get("/", said)).status == 200)
             #expect(backend.requests.last?.values("x-forwarded-client-cert") == [])
         }
@@ -119,7 +119,7 @@ struct TLSRouteTests {
 
     @Test("the certificate header includes By, and a route can use the subject")
     func names() async throws {
-        let authority = try Authority()
+        let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         let own = try authority.issue("a", "DNS:a.example,URI:spiffe://example/web")
         let mine = try authority.issue("client", "")
@@ -129,7 +129,7 @@ struct TLSRouteTests {
         let listener = "tls: {certificates: [\(own.yaml)], \(asks)}"
         try await serve(routes: [route], pools: ["main": backend], listener: listener) {
             (node: RunningNode) async throws in
-            let client = try SecureClient(node.port, ["-cert", mine.certificate, "-key", mine.key])
+            let client = try OpenSSLClient(node.port, ["-cert", mine.certificate, "-key", mine.key])
             #expect(try client.get().status == 200)
             let request = try #require(backend.requests.last)
             #expect(request["x-subject"] == "CN=client")

@@ -13,19 +13,19 @@ struct TLSStreamTests {
         _ backend: Backend,
         listener: String = "",
         rest: String = "",
-        _ body: (RunningNode, Authority) async throws -> Void
+        _ body: (RunningNode, OpenSSLTestCA) async throws -> Void
     ) async throws {
-        let authority = try Authority()
+        let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         let issued = try authority.issue("a", "DNS:a.example")
         let tls = "tls: {certificates: [\(issued.yaml)]}\n\(listener)"
         try await serve(backend, listener: tls, rest: rest) { try await body($0, authority) }
     }
 
-    private func fetch(_ node: RunningNode, _ authority: Authority, _ more: String...) throws -> (
+    private func fetch(_ node: RunningNode, _ authority: OpenSSLTestCA, _ more: String...) throws -> (
         status: CInt, text: String
     ) {
-        try Peer(
+        try ExternalProgram(
             words: [
                 "curl", "--silent", "--show-error", "--max-time", "20", "--cacert", authority.certificate, "--resolve",
                 "a.example:\(node.port):127.0.0.1", "https://a.example:\(node.port)/",
@@ -38,7 +38,7 @@ struct TLSStreamTests {
         let body = String(repeating: "0123456789abcdef", count: Self.total / 16)
         let backend = try Backend { connection in
             while let request = try connection.request() {
-                try connection.send(Answer.ok(request.body == Array(body.utf8) ? body : "other"))
+                try connection.send(RawResponse.ok(request.body == Array(body.utf8) ? body : "other"))
             }
         }
         try await secured(backend) { node, authority in
@@ -46,7 +46,7 @@ struct TLSStreamTests {
             let got = "\(authority.directory.path)/got"
             let answer = try fetch(node, authority, "--data-binary", "@\(file)", "--output", got)
             #expect(answer.status == 0, "\(answer.text)")
-            #expect(try Peer("cmp", file, got).end().status == 0)
+            #expect(try ExternalProgram("cmp", file, got).end().status == 0)
         }
     }
 
@@ -79,7 +79,7 @@ struct TLSStreamTests {
             connection.waitForEnd()
         }
         try await secured(backend) { node, _ in
-            let client = try SecureClient(node.port)
+            let client = try OpenSSLClient(node.port)
             try client.send(Request.get())
             try stalled.wait("the backend to be held up") { $0 }
             #expect(sent.now < Self.total / 2)
@@ -90,10 +90,10 @@ struct TLSStreamTests {
     @Test("requests follow one another on one connection, pipelined too")
     func keepAlive() async throws {
         let backend = try Backend { connection in
-            while let request = try connection.request() { try connection.send(Answer.ok(request.target)) }
+            while let request = try connection.request() { try connection.send(RawResponse.ok(request.target)) }
         }
         try await secured(backend) { node, _ in
-            let client = try SecureClient(node.port)
+            let client = try OpenSSLClient(node.port)
             for path in ["/1", "/2"] { #expect(try client.get(path).text == path) }
             try client.send(Request.get("/3") + Request.get("/4"))
             for path in ["/3", "/4"] { #expect(try client.response().text == path) }
@@ -123,10 +123,10 @@ struct TLSStreamTests {
     func orderlyEnd() async throws {
         try await secured(.answering(), listener: "timeouts: {idle: 200ms}") { node, _ in
             // Without close_notify, openssl reports an unexpected EOF and exits with 1.
-            let asked = try SecureClient(node.port)
+            let asked = try OpenSSLClient(node.port)
             #expect(try asked.exchange(Request.get("/", "Connection: close")).status == 200)
             #expect(try asked.peer.end().status == 0)
-            let idle = try SecureClient(node.port)
+            let idle = try OpenSSLClient(node.port)
             #expect(try idle.get().status == 200)
             #expect(try idle.peer.end().status == 0)
         }
@@ -134,15 +134,15 @@ struct TLSStreamTests {
 
     @Test("a drain closes connections after their current request")
     func drain() async throws {
-        let gate = Gate()
+        let gate = ThreadLatch()
         let backend = try Backend { connection in
             while try connection.request() != nil {
                 try gate.pass()
-                try connection.send(Answer.ok())
+                try connection.send(RawResponse.ok())
             }
         }
         try await secured(backend) { node, _ in
-            let busy = try SecureClient(node.port)
+            let busy = try OpenSSLClient(node.port)
             try busy.send(Request.get())
             try backend.record.wait("the request") { $0.requests.count == 1 }
             await node.beginEnd()
@@ -161,7 +161,7 @@ struct TLSStreamTests {
             while true { try connection.send([UInt8](repeating: 0x61, count: 1 << 16)) }
         }
         try await secured(backend) { node, _ in
-            let client = try SecureClient(node.port)
+            let client = try OpenSSLClient(node.port)
             try client.send(Request.get())
             #expect(try client.peer.stream.readHead()?.status == 200)
             client.stop()

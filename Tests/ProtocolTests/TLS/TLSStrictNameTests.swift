@@ -13,7 +13,7 @@ struct TLSStrictNameTests {
 
     @Test("a client with an unknown SNI name gets no certificate", arguments: [1, 2])
     func names(certificates: Int) async throws {
-        let authority = try Authority()
+        let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         let issued = [
             try authority.issue("a", "DNS:a.example,DNS:*.a.example"), try authority.issue("b", "DNS:b.example"),
@@ -22,10 +22,10 @@ struct TLSStrictNameTests {
         let admin = #"admin: {address: "127.0.0.1:0"}"#
         try await serve(.answering(), listener: "tls: {strict_sni: true, certificates: [\(list)]}", rest: admin) {
             node in
-            #expect(try SecureClient.certificate(node.port, name: "A.example") == "a")
-            #expect(try SecureClient.certificate(node.port, name: "x.a.example") == "a")
+            #expect(try OpenSSLClient.certificate(node.port, name: "A.example") == "a")
+            #expect(try OpenSSLClient.certificate(node.port, name: "x.a.example") == "a")
             for (count, name) in ["c.example", "y.x.a.example", nil].enumerated() {
-                let report = try SecureClient.report(node.port, name: name)
+                let report = try OpenSSLClient.report(node.port, name: name)
                 #expect(report.contains("no peer certificate available"), "\(report)")
                 try await refused(count + 1, at: node)
             }
@@ -34,11 +34,11 @@ struct TLSStrictNameTests {
 
     @Test("a client without SNI gets the IP address certificate, if there is one")
     func addresses() async throws {
-        let authority = try Authority()
+        let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         let issued = try authority.issue("address", "DNS:a.example,IP:127.0.0.1")
         try await serve(.answering(), listener: "tls: {strict_sni: true, certificates: [\(issued.yaml)]}") { node in
-            let name = try SecureClient.certificate(node.port, name: nil)
+            let name = try OpenSSLClient.certificate(node.port, name: nil)
             #expect(name == "address")
         }
     }

@@ -6,10 +6,10 @@ import Testing
 struct TLSTerminationTests {
     @Test("curl is served, and the backend learns of TLS")
     func curlIsServed() async throws {
-        let authority = try Authority()
+        let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         let issued = try authority.issue("a", "DNS:a.example")
-        let backend = try Backend.answering(Answer.ok("secret"))
+        let backend = try Backend.answering(RawResponse.ok("secret"))
         try await serve(backend, listener: "tls: {certificates: [\(issued.yaml)]}") { node in
             let port = node.port
             let answer = try curl(
@@ -26,21 +26,21 @@ struct TLSTerminationTests {
 
     @Test("TLS 1.2 and 1.3 are accepted but not 1.1, and the minimum can be raised to 1.3")
     func versions() async throws {
-        let authority = try Authority()
+        let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         let issued = try authority.issue("a", "DNS:a.example")
         func yaml(_ more: String) -> String { "tls: {certificates: [\(issued.yaml)]\(more)}" }
         let admin = #"admin: {address: "127.0.0.1:0"}"#
         try await serve(.answering(), listener: yaml(""), rest: admin) { node in
             for version in ["-tls1_2", "-tls1_3"] {
-                let client = try SecureClient(
+                let client = try OpenSSLClient(
                     node.port,
                     [version, "-CAfile", authority.certificate, "-verify_return_error"]
                 )
                 #expect(try client.get().status == 200)
             }
-            #expect(try SecureClient.report(node.port, "-tls1_2").contains("Cipher is ECDHE-ECDSA-"))
-            let old = try SecureClient.report(node.port, "-tls1_1", "-cipher", "ALL:@SECLEVEL=0")
+            #expect(try OpenSSLClient.report(node.port, "-tls1_2").contains("Cipher is ECDHE-ECDSA-"))
+            let old = try OpenSSLClient.report(node.port, "-tls1_1", "-cipher", "ALL:@SECLEVEL=0")
             #expect(old.contains("Cipher is (NONE)"))
             try await node.until(
                 #"apus_tls_handshake_failures_total{listener="web",reason="protocol_version"}"#,
@@ -49,29 +49,29 @@ struct TLSTerminationTests {
             #expect(try await node.metric(#"apus_tls_handshakes_total{listener="web"}"#) == 3)
         }
         try await serve(.answering(), listener: yaml(", minimum_version: 1.3")) { node in
-            let older = try SecureClient.report(node.port, "-tls1_2")
+            let older = try OpenSSLClient.report(node.port, "-tls1_2")
             #expect(older.contains("Cipher is (NONE)"))
-            let newer = try SecureClient.report(node.port)
+            let newer = try OpenSSLClient.report(node.port)
             #expect(newer.contains("TLS_AES_"))
         }
     }
 
     @Test("only the configured TLS 1.2 cipher suites are negotiated")
     func ciphers() async throws {
-        let authority = try Authority()
+        let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         let issued = try authority.issue("a", "DNS:a.example")
         let listener = "tls: {certificates: [\(issued.yaml)], ciphers: [ECDHE-ECDSA-AES256-SHA]}"
         try await serve(.answering(), listener: listener) { node in
-            #expect(try SecureClient.report(node.port, "-tls1_2").contains("Cipher is ECDHE-ECDSA-AES256-SHA\n"))
-            let other = try SecureClient.report(node.port, "-tls1_2", "-cipher", "ECDHE-ECDSA-AES128-GCM-SHA256")
+            #expect(try OpenSSLClient.report(node.port, "-tls1_2").contains("Cipher is ECDHE-ECDSA-AES256-SHA\n"))
+            let other = try OpenSSLClient.report(node.port, "-tls1_2", "-cipher", "ECDHE-ECDSA-AES128-GCM-SHA256")
             #expect(other.contains("Cipher is (NONE)"))
         }
     }
 
     @Test("SNI selects an exact match, then a wildcard, then the first certificate")
     func serverNames() async throws {
-        let authority = try Authority()
+        let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         let first = try authority.issue("first", "DNS:first.example,DNS:www.first.example")
         let wild = try authority.issue("wild", "DNS:*.b.example")
@@ -84,30 +84,30 @@ struct TLSTerminationTests {
                 ("unknown.example", "first"), (nil, "first"),
             ]
             for (name, certificate) in expected {
-                #expect(try SecureClient.certificate(node.port, name: name) == certificate, "\(name ?? "no name")")
+                #expect(try OpenSSLClient.certificate(node.port, name: name) == certificate, "\(name ?? "no name")")
             }
             // The key goes with the certificate.
-            let client = try SecureClient(node.port, name: "x.b.example", ["-CAfile", authority.certificate])
+            let client = try OpenSSLClient(node.port, name: "x.b.example", ["-CAfile", authority.certificate])
             #expect(try client.get().status == 200)
         }
     }
 
     @Test("certificate and key may be in one file")
     func oneFile() async throws {
-        let authority = try Authority()
+        let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         let issued = try authority.issue("a", "DNS:a.example")
         let directory = authority.directory
         let both = try directory.write("both.pem", directory.text(of: "a.key") + directory.text(of: "a.pem"))
         try await serve(.answering(), listener: "tls: {certificates: [\(both), \(issued.yaml)]}") { node in
-            let client = try SecureClient(node.port)
+            let client = try OpenSSLClient(node.port)
             #expect(try client.get().status == 200)
         }
     }
 
     @Test("a session is resumed, by TLS 1.2 and 1.3", arguments: ["-tls1_2", "-tls1_3"])
     func resumption(version: String) async throws {
-        let authority = try Authority()
+        let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         let issued = try authority.issue("a", "DNS:a.example")
         let other = try authority.issue("b", "DNS:b.example")
@@ -115,24 +115,24 @@ struct TLSTerminationTests {
         let listener = "tls: {certificates: [\(issued.yaml), \(other.yaml)]}"
         try await serve(.answering(), listener: listener) { node in
             // TLS 1.3 tickets follow the handshake, so wait for a response.
-            let first = try SecureClient(node.port, name: "b.example", [version, "-sess_out", session])
+            let first = try OpenSSLClient(node.port, name: "b.example", [version, "-sess_out", session])
             #expect(try first.exchange(Request.get("/", "Connection: close")).status == 200)
             _ = try first.peer.end()
-            let again = try SecureClient.report(node.port, name: "b.example", version, "-sess_in", session)
+            let again = try OpenSSLClient.report(node.port, name: "b.example", version, "-sess_in", session)
             #expect(again.contains("Reused, TLS"))
             // A reload without TLS changes keeps sessions valid.
             await node.reloadAsItIs()
-            let later = try SecureClient.report(node.port, name: "b.example", version, "-sess_in", session)
+            let later = try OpenSSLClient.report(node.port, name: "b.example", version, "-sess_in", session)
             #expect(later.contains("Reused, TLS"))
         }
     }
 
     @Test("Strict-Transport-Security is set on local responses and replaces the backend's")
     func strictTransport() async throws {
-        let authority = try Authority()
+        let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         let issued = try authority.issue("a", "DNS:a.example")
-        let backend = try Backend.answering(Answer.ok("ok", "strict-transport-security: max-age=1"))
+        let backend = try Backend.answering(RawResponse.ok("ok", "strict-transport-security: max-age=1"))
         let yaml = """
             listeners:
               web:
@@ -147,7 +147,7 @@ struct TLSTerminationTests {
             """
         try await serve(yaml: yaml, stopping: [backend]) { node in
             let expected = ["max-age=31536000; includeSubDomains; preload"]
-            let client = try SecureClient(node.port)
+            let client = try OpenSSLClient(node.port)
             #expect(try client.get("/api").values("strict-transport-security") == expected)
             let own = try client.get("/other")
             #expect(own.status == 404 && own.values("strict-transport-security") == expected)

@@ -8,14 +8,14 @@ import Testing
 struct TLSTrustTests {
     /// A CA with server and client certificates, and a second CA to replace it.
     private struct Trust {
-        let authority: Authority
-        let other: Authority
-        let issued: Authority.Issued
-        let mine: Authority.Issued
+        let authority: OpenSSLTestCA
+        let other: OpenSSLTestCA
+        let issued: OpenSSLTestCA.Issued
+        let mine: OpenSSLTestCA.Issued
 
         init() throws {
-            authority = try Authority()
-            other = try Authority("Another")
+            authority = try OpenSSLTestCA()
+            other = try OpenSSLTestCA("Another")
             issued = try authority.issue("a", "DNS:a.example")
             mine = try authority.issue("client", "DNS:client.example")
         }
@@ -43,18 +43,18 @@ struct TLSTrustTests {
               main: {backends: ["\(backend.address)"]}
             """
         }
-        func isLast(_ client: SecureClient) throws -> Bool {
+        func isLast(_ client: OpenSSLClient) throws -> Bool {
             let answer = try client.get()
             #expect(answer.status == 200)
             return answer["connection"] == "close"
         }
         try await serve(yaml: yaml(""), stopping: [backend]) { node in
-            let first = try SecureClient(node.port)
+            let first = try OpenSSLClient(node.port)
             #expect(try !isLast(first))
             let asking = yaml(", client_certificates: {ca: \(authority.certificate)}")
             try await node.reload(asking)
             #expect(try isLast(first))
-            let second = try SecureClient(node.port, ["-cert", mine.certificate, "-key", mine.key])
+            let second = try OpenSSLClient(node.port, ["-cert", mine.certificate, "-key", mine.key])
             #expect(try !isLast(second))
             try await node.reload(asking)
             #expect(try !isLast(second))
@@ -68,7 +68,7 @@ struct TLSTrustTests {
             // Existing connections stay when client certificates are no longer requested.
             let optional = yaml(", client_certificates: {ca: \(authority.certificate), mode: optional}")
             try await node.reload(optional)
-            let third = try SecureClient(node.port)
+            let third = try OpenSSLClient(node.port)
             #expect(try !isLast(third))
             try await node.reload(yaml(""))
             #expect(try !isLast(third))
@@ -86,7 +86,7 @@ struct TLSTrustTests {
               client_certificates: {ca: \(authority.certificate)}
             """
         try await serve(.answering(), listener: listener) { node in
-            let client = try SecureClient(node.port, ["-cert", mine.certificate, "-key", mine.key])
+            let client = try OpenSSLClient(node.port, ["-cert", mine.certificate, "-key", mine.key])
             #expect(try client.get()["connection"] != "close")
             trust.change()
             let deadline = ContinuousClock.now + .seconds(TestSocket.deadlineSeconds)
@@ -98,14 +98,14 @@ struct TLSTrustTests {
 
     /// Runs a node that keeps connections to nginx, which asks for a certificate.
     private func kept(
-        _ body: (RunningNode, Authority, () throws -> Message) async throws -> Void
+        _ body: (RunningNode, OpenSSLTestCA, () throws -> Message) async throws -> Void
     ) async throws {
-        let authority = try Authority()
+        let authority = try OpenSSLTestCA()
         defer { authority.remove() }
-        let clients = try Authority("Clients")
+        let clients = try OpenSSLTestCA("Clients")
         defer { clients.remove() }
         let demand = "ssl_client_certificate \(clients.certificate); ssl_verify_client on;"
-        let backend = try SecureBackend(try authority.issue("backend", "DNS:app.example"), demand)
+        let backend = try NginxTLSBackend(try authority.issue("backend", "DNS:app.example"), demand)
         defer { backend.stop() }
         let mine = try clients.issue("mine", "DNS:one.example")
         let yaml = """
@@ -146,13 +146,13 @@ struct TLSTrustTests {
 
     @Test("backend connections are reopened after the CA changes", arguments: [true, false])
     func backends(reloads: Bool) async throws {
-        let authority = try Authority()
-        let other = try Authority("Another")
+        let authority = try OpenSSLTestCA()
+        let other = try OpenSSLTestCA("Another")
         defer {
             authority.remove()
             other.remove()
         }
-        let backend = try SecureBackend(try authority.issue("backend", "DNS:app.example"))
+        let backend = try NginxTLSBackend(try authority.issue("backend", "DNS:app.example"))
         defer { backend.stop() }
         let yaml = """
             listeners:

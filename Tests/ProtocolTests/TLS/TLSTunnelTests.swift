@@ -18,11 +18,11 @@ struct TLSTunnelTests {
 
     @Test("client and backend can both use TLS")
     func bothSides() async throws {
-        let authority = try Authority()
+        let authority = try OpenSSLTestCA()
         defer { authority.remove() }
         let issued = try authority.issue("a", "DNS:a.example")
         let backend = try Backend.echoing()
-        let secured = try SecureBackend(issued, Self.proxying(to: backend))
+        let secured = try NginxTLSBackend(issued, Self.proxying(to: backend))
         defer { secured.stop() }
         let yaml = """
             listeners:
@@ -31,7 +31,7 @@ struct TLSTunnelTests {
               main: {backends: ["\(secured.address)"], tls: {ca: \(authority.certificate), server_name: a.example}}
             """
         try await serve(yaml: yaml, stopping: [backend]) { node in
-            let client = try SecureClient(node.port)
+            let client = try OpenSSLClient(node.port)
             defer { client.stop() }
             try client.send(WebSocket.request("/ws"))
             let socket = try WebSocket.opened(on: client.peer.stream)

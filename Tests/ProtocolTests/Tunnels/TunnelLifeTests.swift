@@ -4,9 +4,9 @@ import Testing
 
 /// The effect of drains, health changes and reloads on tunnels.
 @Suite("Tunnel lifecycle")
-struct TunnelLifeTests {
+struct TunnelLifecycleTests {
     /// A WebSocket backend with controllable health.
-    private final class Checked: Sendable {
+    private final class HealthCheckedBackend: Sendable {
         let isWell = Monitor(true)
         let backend: Backend
 
@@ -15,7 +15,7 @@ struct TunnelLifeTests {
             backend = try Backend { connection in
                 while let request = try connection.request() {
                     if request.target == "/health" {
-                        try connection.send(isWell.now ? Answer.ok() : Answer.status("500 Ill"))
+                        try connection.send(isWell.now ? RawResponse.ok() : RawResponse.status("500 Ill"))
                     } else {
                         try connection.send(WebSocket.answer(to: request))
                         return try connection.echo()
@@ -25,7 +25,7 @@ struct TunnelLifeTests {
         }
     }
 
-    private func yaml(_ backends: [Checked], keepalive: Int = 32) -> String {
+    private func yaml(_ backends: [HealthCheckedBackend], keepalive: Int = 32) -> String {
         let list = backends.enumerated().map { "{name: b\($0), address: \"\($1.backend.address)\"}" }
         return """
             listeners:
@@ -41,7 +41,7 @@ struct TunnelLifeTests {
 
     @Test("a backend that is drained keeps its tunnels, and they count as in flight")
     func drainedBackend() async throws {
-        let backend = try Checked()
+        let backend = try HealthCheckedBackend()
         try await serve(yaml: yaml([backend]), stopping: [backend.backend]) { node in
             try await node.untilReady()
             let client = try node.client()
@@ -60,7 +60,7 @@ struct TunnelLifeTests {
 
     @Test("a backend that goes down loses its tunnels, also those from before a reload, and no other does")
     func backendDown() async throws {
-        let backends = [try Checked(), try Checked()]
+        let backends = [try HealthCheckedBackend(), try HealthCheckedBackend()]
         try await serve(yaml: yaml(backends), stopping: backends.map(\.backend)) { node in
             try await node.untilReady()
             // Round robin gives each backend one tunnel.

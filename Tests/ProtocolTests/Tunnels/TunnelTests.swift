@@ -17,7 +17,7 @@ struct TunnelTests {
 
     @Test("a half-closed client receives all backend data, whenever it closed", arguments: [false, true])
     func clientFinishes(isEarly: Bool) async throws {
-        let gate = Gate()
+        let gate = ThreadLatch()
         let backend = try Backend { connection in
             _ = try connection.request()
             if isEarly { try gate.pass() }
@@ -71,7 +71,7 @@ struct TunnelTests {
 
     @Test("a backend abort closes the client connection after delivering its data")
     func backendBreaks() async throws {
-        let gate = Gate()
+        let gate = ThreadLatch()
         let backend = try changing { connection in
             try connection.send("half a mess")
             try gate.pass()
@@ -113,7 +113,7 @@ struct TunnelTests {
 
     // MARK: Upgrade validation
 
-    struct Asked: CustomTestStringConvertible {
+    struct UpgradeCase: CustomTestStringConvertible {
         var request: String
         var listener = ""
         /// The Upgrade header that the backend should receive.
@@ -123,26 +123,26 @@ struct TunnelTests {
 
     private static let upgrade = "Connection: Upgrade\r\nUpgrade: "
     static let asked = [
-        Asked(request: Request.get("/", upgrade + "WebSocket"), upgrade: "WebSocket"),
-        Asked(request: Request.get("/", upgrade + "h2c, websocket"), upgrade: "websocket"),
-        Asked(request: Request.get("/", upgrade + "h2c")),
-        Asked(request: Request.get("/", upgrade + "chat")),
-        Asked(request: Request.get("/", upgrade + "chat/2"), listener: "upgrades: [chat/2]", upgrade: "chat/2"),
-        Asked(request: Request.get("/", upgrade + "websocket"), listener: "upgrades: [chat/2]"),
-        Asked(request: Request.get("/", upgrade + "websocket"), listener: "upgrades: off"),
-        Asked(request: Request.get("/chat", upgrade + "chat"), upgrade: "chat"),
-        Asked(request: Request.get("/chat", upgrade + "websocket")),
-        Asked(request: Request.get("/", "Upgrade: websocket")),
-        Asked(request: "GET / HTTP/1.0\r\n\(upgrade)websocket\r\n\r\n"),
-        Asked(request: "POST / HTTP/1.1\r\nHost: a\r\n\(upgrade)websocket\r\nContent-Length: 0\r\n\r\n"),
-        Asked(request: "GET / HTTP/1.1\r\nHost: a\r\n\(upgrade)websocket\r\nContent-Length: 1\r\n\r\n1"),
-        Asked(
+        UpgradeCase(request: Request.get("/", upgrade + "WebSocket"), upgrade: "WebSocket"),
+        UpgradeCase(request: Request.get("/", upgrade + "h2c, websocket"), upgrade: "websocket"),
+        UpgradeCase(request: Request.get("/", upgrade + "h2c")),
+        UpgradeCase(request: Request.get("/", upgrade + "chat")),
+        UpgradeCase(request: Request.get("/", upgrade + "chat/2"), listener: "upgrades: [chat/2]", upgrade: "chat/2"),
+        UpgradeCase(request: Request.get("/", upgrade + "websocket"), listener: "upgrades: [chat/2]"),
+        UpgradeCase(request: Request.get("/", upgrade + "websocket"), listener: "upgrades: off"),
+        UpgradeCase(request: Request.get("/chat", upgrade + "chat"), upgrade: "chat"),
+        UpgradeCase(request: Request.get("/chat", upgrade + "websocket")),
+        UpgradeCase(request: Request.get("/", "Upgrade: websocket")),
+        UpgradeCase(request: "GET / HTTP/1.0\r\n\(upgrade)websocket\r\n\r\n"),
+        UpgradeCase(request: "POST / HTTP/1.1\r\nHost: a\r\n\(upgrade)websocket\r\nContent-Length: 0\r\n\r\n"),
+        UpgradeCase(request: "GET / HTTP/1.1\r\nHost: a\r\n\(upgrade)websocket\r\nContent-Length: 1\r\n\r\n1"),
+        UpgradeCase(
             request: "GET / HTTP/1.1\r\nHost: a\r\n\(upgrade)websocket\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n"
         ),
     ]
 
     @Test("Upgrade is forwarded only for allowed protocols and upgradable requests", arguments: asked)
-    func asking(row: Asked) async throws {
+    func asking(row: UpgradeCase) async throws {
         let backend = try Backend.answering()
         let routes = ["{match: {path: /chat}, upgrades: chat, pool: main}", "{pool: main}"]
         try await serve(routes: routes, pools: ["main": backend], listener: row.listener) { node in

@@ -30,7 +30,7 @@ struct WebSocketTests {
 
     @Test("data sent before the upgrade completes belongs to the WebSocket")
     func earlyMessages() async throws {
-        let gate = Gate()
+        let gate = ThreadLatch()
         let backend = try Backend { connection in
             guard let request = try connection.request() else { return }
             try gate.pass()
@@ -59,7 +59,7 @@ struct WebSocketTests {
     func refused(keepalive: Int) async throws {
         let backend = try Backend { connection in
             while let request = try connection.request() {
-                try connection.send(request.target == "/ws" ? Answer.status("426 Upgrade Required") : Answer.ok())
+                try connection.send(request.target == "/ws" ? RawResponse.status("426 Upgrade Required") : RawResponse.ok())
             }
         }
         try await serve(backend, pool: "keepalive: \(keepalive)") { node in

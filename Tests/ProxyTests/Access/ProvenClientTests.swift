@@ -2,7 +2,7 @@ import Testing
 
 @testable import Proxy
 
-@Suite struct ProvenClientTests {
+@Suite struct AuthenticatedClientTests {
     @Test(arguments: [
         (["Remote-User: ann", "Remote-Groups: users"], "ann"),
         (["X-authentik-groups: a", "X-authentik-username: ann", "X-authentik-email: a@b"], "ann"),
@@ -15,7 +15,7 @@ import Testing
             let parts = line.split(separator: ": ", omittingEmptySubsequences: false).map { String($0) }
             return (name: parts[0], value: Array(parts[1].utf8))
         }
-        #expect(ProvenClient(fields).user == user)
-        #expect(ProvenClient(fields, fallback: "sub").user == (user.isEmpty ? "sub" : user))
+        #expect(AuthenticatedClient(fields).user == user)
+        #expect(AuthenticatedClient(fields, fallback: "sub").user == (user.isEmpty ? "sub" : user))
     }
 }

@@ -16,7 +16,7 @@ struct ChangedConnectionTests {
     @Test("connections to remaining backends are reused, whatever their new index")
     func stay() async throws {
         let (one, two) = (try await NamedServer("one"), try await NamedServer("two"))
-        try await ChangingServer.run([one.backend()]) { node in
+        try await DynamicPoolServer.run([one.backend()]) { node in
             let client = try await node.client()
             #expect(try await client.get() == "one")
             for _ in 0..<5 {
@@ -35,7 +35,7 @@ struct ChangedConnectionTests {
     @Test("a connection that becomes idle after a change is pooled")
     func comesFree() async throws {
         let (one, two) = (try await NamedServer("one"), try await NamedServer("two"))
-        try await ChangingServer.run([one.backend()]) { node in
+        try await DynamicPoolServer.run([one.backend()]) { node in
             let client = try await node.client()
             let answer = client.ask("/held")
             try await one.untilAsked("/held")
@@ -51,7 +51,7 @@ struct ChangedConnectionTests {
     @Test("a removed backend finishes its requests and gets no new ones")
     func leaves() async throws {
         let (one, two) = (try await NamedServer("one"), try await NamedServer("two"))
-        try await ChangingServer.run([one.backend()]) { node in
+        try await DynamicPoolServer.run([one.backend()]) { node in
             let (client, other) = (try await node.client(), try await node.client())
             let answer = client.ask("/held")
             try await one.untilAsked("/held")
@@ -70,7 +70,7 @@ struct ChangedConnectionTests {
     @Test("a re-added backend keeps its in-flight count")
     func returns() async throws {
         let (one, two) = (try await NamedServer("one"), try await NamedServer("two"))
-        try await ChangingServer.run([one.backend()]) { node in
+        try await DynamicPoolServer.run([one.backend()]) { node in
             let client = try await node.client()
             let answer = client.ask("/held")
             try await one.untilAsked("/held")
@@ -90,7 +90,7 @@ struct ChangedConnectionTests {
         let other = try await NamedServer("other")
         let routes = ", routes: [{pool: front, mirror: {pool: main}}]"
         let front = "  front: {backends: [\"127.0.0.1:\(main.port)\"]}"
-        try await ChangingServer.run([shadow.backend()], listener: routes, more: front) { node in
+        try await DynamicPoolServer.run([shadow.backend()], listener: routes, more: front) { node in
             let client = try await node.client()
             for number in 1...4 {
                 #expect(try await client.get("/\(number)") == "main")
@@ -115,7 +115,7 @@ struct ChangedConnectionTests {
             backend.resolved = [.ip(host, port: old.port)]
             return backend
         }
-        try await ChangingServer.run([app("127.0.0.1"), other.backend()]) { node in
+        try await DynamicPoolServer.run([app("127.0.0.1"), other.backend()]) { node in
             let client = try await node.client()
             #expect(Set([try await client.get(), try await client.get()]) == ["old", "other"])
             await node.change([app("127.0.0.2"), other.backend()])
@@ -133,13 +133,13 @@ struct ChangedConnectionTests {
         dead.close()
         var gone = Sample.backend("gone", .host("gone.test", port: port))
         gone.resolved = [.ip("127.0.0.1", port: port)]
-        let backend = BackendShared(gone, pool: "main") { pool, backend in
+        let backend = SharedBackend(gone, pool: "main") { pool, backend in
             told.withLockedValue { $0.append("\(pool)/\(backend ?? "")") }
         }
         for now in [5, 6, 1_000_000_004, 1_000_000_005, 1_000_000_006] as [UInt64] { backend.reachFailed(now: now) }
         #expect(told.withLockedValue { $0 } == ["main/gone", "main/gone"])
         told.withLockedValue { $0 = [] }
-        try await ChangingServer.run(
+        try await DynamicPoolServer.run(
             [gone],
             failedToConnect: { pool, backend in told.withLockedValue { $0.append("\(pool)/\(backend ?? "")") } }
         ) { node async throws in

@@ -20,7 +20,7 @@ struct ChangedHealthTests {
         let (one, two) = (try await NamedServer("one"), try await NamedServer("two"))
         let held = ", health_check: {path: /held, interval: 10m, timeout: 9m}"
         one.release()
-        try await ChangingServer.run([one.backend()], keys: held) { node in
+        try await DynamicPoolServer.run([one.backend()], keys: held) { node in
             let checker = try await node.supervise { $0.backends[0].checker.map { ObjectIdentifier($0) } }
             await node.change([two.backend(), one.backend()])
             try await two.untilAsked("/held")
@@ -46,7 +46,7 @@ struct ChangedHealthTests {
         let (one, two) = (try await NamedServer("one"), try await NamedServer("two"))
         let held = ", critical: true, health_check: {path: /held, interval: 10m, timeout: 9m}"
         one.release()
-        try await ChangingServer.run([one.backend()], keys: held) { node in
+        try await DynamicPoolServer.run([one.backend()], keys: held) { node in
             await node.change([two.backend()])
             #expect(try await node.client().get() == "two")
             // Its health is still unknown.
@@ -61,7 +61,7 @@ struct ChangedHealthTests {
     func ramps(isChecked: Bool) async throws {
         let (one, two) = (try await NamedServer("one"), try await NamedServer("two"))
         let keys = ", slow_start: {window: 1h}\(isChecked ? self.check : "")"
-        try await ChangingServer.run([one.backend()], keys: keys) { node in
+        try await DynamicPoolServer.run([one.backend()], keys: keys) { node in
             #expect(try await node.supervise { $0.warmth(0, now: $0.now()) } == 1)
             await node.change([one.backend(), two.backend()])
             try await node.until("127.0.0.1:\(two.port)", is: .up)
@@ -75,7 +75,7 @@ struct ChangedHealthTests {
     @Test("an empty pool responds with an error and is not ready")
     func empty() async throws {
         let one = try await NamedServer("one")
-        try await ChangingServer.run([], keys: ", critical: true") { node in
+        try await DynamicPoolServer.run([], keys: ", critical: true") { node in
             let client = try await node.client()
             let answer = try await client.answer()
             #expect(answer.hasPrefix("HTTP/1.1 503 ") && answer.contains("destination_unavailable"))
@@ -96,7 +96,7 @@ struct ChangedHealthTests {
         let keys = """
             , algorithm: \(algorithm.rawValue), max_connections: 10, slow_start: {}, panic_threshold: 50\(self.check)
             """
-        try await ChangingServer.run([], keys: keys, more: "cluster: {address: \"127.0.0.1:0\", insecure: true}") {
+        try await DynamicPoolServer.run([], keys: keys, more: "cluster: {address: \"127.0.0.1:0\", insecure: true}") {
             node in
             #expect(try await node.client().answer().hasPrefix("HTTP/1.1 503 "))
             _ = try await node.server.controlLoop.submit { node.server.cluster.load(at: .seconds(1)) }.get()
@@ -114,11 +114,11 @@ struct ChangedHealthTests {
             backend.entry = "app:80"
             return backend
         }
-        func decision(_ name: String, _ property: Decision.Property, _ value: UInt32) -> Decision {
-            let subject = Decision.Subject(pool: "main", backend: name, property: property)
-            return Decision(subject: subject, value: value, time: HybridTime(milliseconds: 1), origin: "lb-1")
+        func decision(_ name: String, _ property: BackendOverride.Property, _ value: UInt32) -> BackendOverride {
+            let subject = BackendOverride.Subject(pool: "main", backend: name, property: property)
+            return BackendOverride(subject: subject, value: value, time: HybridTime(milliseconds: 1), origin: "lb-1")
         }
-        try await ChangingServer.run([backend(1), backend(2)]) { node in
+        try await DynamicPoolServer.run([backend(1), backend(2)]) { node in
             let decisions = [
                 decision("app:80", .weight, 7), decision("127.0.0.1:2", .weight, 3), decision("app:80", .drain, 1),
                 decision("127.0.0.1:3", .drain, 0),
@@ -140,7 +140,7 @@ struct ChangedHealthTests {
     @Test("pool totals never decrease when backends change")
     func sums() async throws {
         let servers = [try await NamedServer("one"), try await NamedServer("two"), try await NamedServer("three")]
-        try await ChangingServer.run([servers[0].backend()]) { node in
+        try await DynamicPoolServer.run([servers[0].backend()]) { node in
             let client = try await node.client()
             for number in 1...12 {
                 #expect(["one", "two", "three"].contains(try await client.get()))
@@ -155,7 +155,7 @@ struct ChangedHealthTests {
     @Test("a backend's last success time survives a change")
     func lastSuccess() async throws {
         let (one, two) = (try await NamedServer("one"), try await NamedServer("two"))
-        try await ChangingServer.run([one.backend()]) { node in
+        try await DynamicPoolServer.run([one.backend()]) { node in
             #expect(try await node.report().backends.map(\.lastSuccess) == [nil])
             #expect(try await node.client().get() == "one")
             let time = try #require(await node.report().backends[0].lastSuccess)
@@ -170,7 +170,7 @@ struct ChangedHealthTests {
     func ejection() async throws {
         let (one, two) = (try await NamedServer("one"), try await NamedServer("two"))
         let keys = ", passive_health: {consecutive_failures: 1, base_ejection: 1h, max_ejection: 1h}"
-        try await ChangingServer.run([one.backend(), two.backend()], keys: keys) { node in
+        try await DynamicPoolServer.run([one.backend(), two.backend()], keys: keys) { node in
             let shared = try await node.supervise { $0.roster.backends[1] }
             await node.change([two.backend(), one.backend()])
             let pool = try await node.supervise { $0.shared }

@@ -17,7 +17,7 @@ struct ChangedStreamTests {
     @Test("TCP streams continue on remaining and removed backends")
     func streams() async throws {
         let (one, two) = (try await NamedServer("one"), try await NamedServer("two"))
-        try await ChangingServer.run([one.backend()], listener: ", protocol: tcp, pool: main") { node in
+        try await DynamicPoolServer.run([one.backend()], listener: ", protocol: tcp, pool: main") { node in
             let client = try await node.client()
             #expect(try await client.get() == "one")
             await node.change([two.backend(), one.backend()])
@@ -36,7 +36,7 @@ struct ChangedStreamTests {
     func deadline() async throws {
         let (one, two) = (try await NamedServer("one"), try await NamedServer("two"))
         let listener = ", protocol: tcp, pool: main"
-        try await ChangingServer.run([one.backend()], listener: listener, keys: ", drain_deadline: 50ms") { node in
+        try await DynamicPoolServer.run([one.backend()], listener: listener, keys: ", drain_deadline: 50ms") { node in
             let client = try await node.client()
             #expect(try await client.get() == "one")
             let answer = client.ask("/held")
@@ -54,7 +54,7 @@ struct ChangedStreamTests {
     @Test("UDP sessions stay on remaining backends and move off removed ones")
     func sessions() async throws {
         let (one, two) = (try await EchoingPeer("one"), try await EchoingPeer("two"))
-        try await ChangingServer.run([one.backend], listener: ", protocol: udp, pool: main") { node in
+        try await DynamicPoolServer.run([one.backend], listener: ", protocol: udp, pool: main") { node in
             let (client, other) = (try await EchoingPeer(nil), try await EchoingPeer(nil))
             #expect(try await client.exchange("a", with: node.endpoint) == "one:a")
             await node.change([two.backend, one.backend])
@@ -68,8 +68,8 @@ struct ChangedStreamTests {
 
     @Test("an HTTP/2 connection keeps its streams and accepts new ones")
     func frames() async throws {
-        let (one, two) = (try await FramedServer("one"), try await NamedServer("two"))
-        try await ChangingServer.run([one.backend], keys: ", protocol: h2") { node in
+        let (one, two) = (try await NamedHTTP2Server("one"), try await NamedServer("two"))
+        try await DynamicPoolServer.run([one.backend], keys: ", protocol: h2") { node in
             let client = try await node.client()
             let answer = client.ask("/held")
             while one.heldCount == 0 { await Task.yield() }
@@ -157,7 +157,7 @@ private final class EchoingPeer: Sendable {
 }
 
 /// A cleartext HTTP/2 server that responds with its name, and delays responses to `/held`.
-private final class FramedServer: Sendable {
+private final class NamedHTTP2Server: Sendable {
     private let channel: any Channel
     private let state = NIOLockedValueBox(State())
 
@@ -196,7 +196,7 @@ private final class FramedServer: Sendable {
         for answer in held { answer() }
     }
 
-    private final class Connection: ChannelInboundHandler, StreamSessionUser, @unchecked Sendable {
+    private final class Connection: ChannelInboundHandler, StreamSessionDelegate, @unchecked Sendable {
         typealias InboundIn = ByteBuffer
 
         private let name: String
@@ -208,7 +208,7 @@ private final class FramedServer: Sendable {
                 takesTunnels: false
             ),
             isSecure: false,
-            workspace: SectionWorkspace(randomWord: { 0 })
+            workspace: HeaderBufferPool(randomWord: { 0 })
         )
 
         init(_ name: String, _ state: NIOLockedValueBox<State>) {
@@ -217,7 +217,7 @@ private final class FramedServer: Sendable {
             self.session.user = self
         }
 
-        func user(for stream: MessageStream) -> any MessageStreamUser { Exchange(stream, self) }
+        func user(for stream: MessageStream) -> any MessageStreamDelegate { Exchange(stream, self) }
 
         func channelRead(context: ChannelHandlerContext, data: NIOAny) {
             self.unwrapInboundIn(data).withUnsafeReadableBytes { self.session.receive($0, now: 0) }
@@ -246,7 +246,7 @@ private final class FramedServer: Sendable {
         }
     }
 
-    private final class Exchange: MessageStreamUser, @unchecked Sendable {
+    private final class Exchange: MessageStreamDelegate, @unchecked Sendable {
         private let stream: MessageStream
         private let connection: Connection
         private var (text, body) = (ByteBuffer(), ByteBuffer())
@@ -265,7 +265,7 @@ private final class FramedServer: Sendable {
             if let bytes = self.body.readBytes(length: target.count) { target.copyBytes(from: bytes) }
         }
 
-        func streamChanged(_ news: StreamNews) { if news.contains(.complete) { self.connection.answer(self) } }
+        func streamChanged(_ news: StreamEvents) { if news.contains(.complete) { self.connection.answer(self) } }
 
         func respond(_ head: String, _ body: String) {
             _ = Array(head.utf8).withUnsafeBytes { self.stream.write($0) }

@@ -11,7 +11,7 @@ import Statistics
 @testable import Proxy
 
 /// A data plane with a single pool `main`, whose backends a test changes.
-struct ChangingServer: Sendable {
+struct DynamicPoolServer: Sendable {
     let server: ProxyServer
     private let pool: Pool
 
@@ -24,8 +24,8 @@ struct ChangingServer: Sendable {
         keys: String = "",
         more: String = "",
         isReady: Bool = true,
-        failedToConnect: @escaping ConnectFailures = { _, _ in },
-        _ body: (ChangingServer) async throws -> Void
+        failedToConnect: @escaping ConnectFailureHandler = { _, _ in },
+        _ body: (DynamicPoolServer) async throws -> Void
     ) async throws {
         // On a busy machine, a client may not run until long after its connection is accepted.
         let patient = ", pool: main, timeouts: {head: 10m, idle: 10m}"
@@ -45,7 +45,7 @@ struct ChangingServer: Sendable {
             loops: .threads(1),
             controlLoop: group.next(),
             logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() },
-            stickyKeys: { _ in try ChangingServer.stickyKeys() },
+            stickyKeys: { _ in try DynamicPoolServer.stickyKeys() },
             failedToConnect: failedToConnect,
             seed: 1
         )
@@ -53,7 +53,7 @@ struct ChangingServer: Sendable {
         await server.start()
         while isReady, !server.canServe { await Task.yield() }
         try await server.beginAccepting()
-        let changing = ChangingServer(server: server, pool: configuration.pools[0])
+        let changing = DynamicPoolServer(server: server, pool: configuration.pools[0])
         let result: Result<Void, any Error>
         do { result = .success(try await body(changing)) } catch { result = .failure(error) }
         await server.shutdown()

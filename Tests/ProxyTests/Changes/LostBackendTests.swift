@@ -8,7 +8,7 @@ import Testing
 @testable import Proxy
 
 @Suite("Backends whose host name does not resolve")
-struct LostBackendTests {
+struct UnresolvedBackendTests {
     /// Returns a backend whose host name resolves to `server`, or to nothing.
     private func app(_ server: NamedServer, isKnown: Bool = true) -> Pool.Backend {
         var backend = Sample.backend("app", .host("app.test", port: server.port))
@@ -20,7 +20,7 @@ struct LostBackendTests {
     func lost(keys: String) async throws {
         let server = try await NamedServer("one")
         let told = NIOLockedValueBox<[String?]>([])
-        try await ChangingServer.run(
+        try await DynamicPoolServer.run(
             [self.app(server)],
             keys: keys,
             failedToConnect: { _, backend in told.withLockedValue { $0.append(backend) } }
@@ -47,7 +47,7 @@ struct LostBackendTests {
     @Test("other backends take over its traffic")
     func others() async throws {
         let (server, other) = (try await NamedServer("one"), try await NamedServer("other"))
-        try await ChangingServer.run([self.app(server, isKnown: false), other.backend()]) { node in
+        try await DynamicPoolServer.run([self.app(server, isKnown: false), other.backend()]) { node in
             let client = try await node.client()
             for _ in 0..<3 { #expect(try await client.get() == "other") }
         }

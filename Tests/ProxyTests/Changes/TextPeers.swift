@@ -32,7 +32,7 @@ final class NamedServer: Sendable {
             .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
             .childChannelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {
-                    try channel.pipeline.syncOperations.addHandler(NamedAnswers(name, state))
+                    try channel.pipeline.syncOperations.addHandler(NamedServerHandler(name, state))
                 }
             }
             .bind(host: host, port: port).get()
@@ -84,7 +84,7 @@ final class NamedServer: Sendable {
 }
 
 /// Responds to the requests on one connection.
-private final class NamedAnswers: ChannelInboundHandler, @unchecked Sendable {
+private final class NamedServerHandler: ChannelInboundHandler, @unchecked Sendable {
     typealias InboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer
 
@@ -141,11 +141,11 @@ extension String {
 /// A keep-alive HTTP/1.1 client.
 final class TextClient: Sendable {
     private let channel: any Channel
-    private let answers: TextAnswers
+    private let answers: ResponseSplitter
 
     init(to endpoint: Endpoint) async throws {
         guard case .ip(let host, let port) = endpoint else { throw ChannelError.unknownLocalAddress }
-        let answers = TextAnswers()
+        let answers = ResponseSplitter()
         self.answers = answers
         self.channel = try await ClientBootstrap(group: MultiThreadedEventLoopGroup.singleton)
             .channelInitializer { channel in
@@ -178,7 +178,7 @@ final class TextClient: Sendable {
 }
 
 /// Splits a server's bytes into responses.
-private final class TextAnswers: ChannelInboundHandler, @unchecked Sendable {
+private final class ResponseSplitter: ChannelInboundHandler, @unchecked Sendable {
     typealias InboundIn = ByteBuffer
 
     private let awaited = NIOLockedValueBox<[EventLoopPromise<String>]>([])

@@ -7,7 +7,7 @@ import Testing
 
 @Suite(.timeLimit(.minutes(3))) struct DatagramBatchTests {
     @Test func joined_datagrams_that_left_one_by_one_go_nowhere_else() throws {
-        let (client, gone, backend) = (try Way(), try Way(), try Way())
+        let (client, gone, backend) = (try UDPSocketPair(), try UDPSocketPair(), try UDPSocketPair())
         let sent = (0..<1_000).map { UInt8($0 % 251) }
         #expect(send(client.outlet, sent, sent.count, 0) == sent.count)
         client.wait()
@@ -26,7 +26,7 @@ import Testing
 }
 
 /// A receiving socket on an ephemeral port, and a socket connected to it.
-private final class Way {
+private final class UDPSocketPair {
     let inlet: CInt
     let outlet: CInt
 

@@ -22,7 +22,7 @@ import Testing
         let any = try SocketAddress(ipAddress: "127.0.0.1", port: 0)
         #expect(any.withSockAddr { bind(held, $0, socklen_t($1)) } == 0)
         let (heard, continuation) = AsyncStream.makeStream(of: String.self)
-        let client = try await self.socket(Ear(continuation))
+        let client = try await self.socket(DatagramRecorder(continuation))
         let place = try #require(ListeningSocket.boundAddress(of: held))
         func ask(_ round: String) async throws {
             let questions = Set((0..<50).map { "\(round) \($0)" })
@@ -90,7 +90,7 @@ private final class Echo: ChannelInboundHandler, Sendable {
 }
 
 /// Reports the datagrams that it receives.
-private final class Ear: ChannelInboundHandler, Sendable {
+private final class DatagramRecorder: ChannelInboundHandler, Sendable {
     typealias InboundIn = AddressedEnvelope<ByteBuffer>
 
     private let heard: AsyncStream<String>.Continuation

@@ -5,17 +5,17 @@ import Testing
 @testable import Proxy
 @testable import Routing
 
-@Suite struct AnswerBookTests {
+@Suite struct ErrorResponseWriterTests {
     private static let date = "Mon, 23 Nov 2026 06:00:00 GMT"
 
     private func answer(
-        _ reason: AnswerReason,
-        _ connection: DownstreamConnection = .none,
+        _ reason: LocalResponseReason,
+        _ connection: DownstreamConnectionHeader = .none,
         hasBody: Bool = true,
         node: String = "lb-1"
     ) -> String {
         String(
-            buffer: AnswerBook(nodeName: node).answer(reason, connection: connection, hasBody: hasBody, date: Self.date)
+            buffer: ErrorResponseWriter(nodeName: node).answer(reason, connection: connection, hasBody: hasBody, date: Self.date)
         )
     }
 
@@ -45,8 +45,8 @@ import Testing
         #expect(self.answer(.noRoute, .keepAlive).contains("\r\nConnection: keep-alive\r\n"))
     }
 
-    @Test(arguments: AnswerReason.allCases.filter { $0.status != 0 }, [DownstreamConnection.none, .close, .keepAlive])
-    func every_answer_is_a_valid_response(reason: AnswerReason, connection: DownstreamConnection) throws {
+    @Test(arguments: LocalResponseReason.allCases.filter { $0.status != 0 }, [DownstreamConnectionHeader.none, .close, .keepAlive])
+    func every_answer_is_a_valid_response(reason: LocalResponseReason, connection: DownstreamConnectionHeader) throws {
         let text = self.answer(reason, connection, node: "a \"node\"")
         let parser = HeadParser()
         let bytes = Array(text.utf8)
@@ -71,6 +71,6 @@ import Testing
         ("a\r\nX: y", "\"a??X: y\""), ("a\u{7F}", "\"a?\""), ("~ ", "\"~ \""),
     ])
     func node_names_are_structured_items(name: String, item: String) {
-        #expect(AnswerBook.structuredItem(name) == item)
+        #expect(ErrorResponseWriter.structuredItem(name) == item)
     }
 }

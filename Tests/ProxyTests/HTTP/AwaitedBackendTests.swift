@@ -7,7 +7,7 @@ import Testing
 @testable import Proxy
 
 /// Requests for which all backends are down or refuse connections, such as while the only one restarts.
-@Suite("Requests that wait for a backend to recover") struct AwaitedBackendTests {
+@Suite("Requests that wait for a backend to recover") struct BackendRecoveryTests {
     private static let ok = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
 
     /// A pool with one backend.
@@ -20,15 +20,15 @@ import Testing
     }
 
     /// Runs a script against that pool, and checks that nothing leaks.
-    private func play(_ keys: String = "", _ script: (Stage) throws -> Void) throws {
-        let stage = try Stage(Self.configuration(keys))
+    private func play(_ keys: String = "", _ script: (ProxyHarness) throws -> Void) throws {
+        let stage = try ProxyHarness(Self.configuration(keys))
         try script(stage)
         stage.end()
         #expect(stage.inFlight == [0] && stage.worker.exchangeCount == 0 && stage.worker.heldBytes == 0)
         #expect(stage.pool.shared.outage.waiting == 0)
     }
 
-    private func ask(_ stage: Stage, _ method: String = "GET", body: String = "") throws -> Wire {
+    private func ask(_ stage: ProxyHarness, _ method: String = "GET", body: String = "") throws -> FakeConnection {
         let client = try stage.client()
         let length = method == "GET" ? "" : "Content-Length: \(body.utf8.count)\r\n"
         client.send("\(method) / HTTP/1.1\r\nHost: a\r\n\(length)\r\n\(body)")
@@ -38,7 +38,7 @@ import Testing
 
     /// Refuses all connections for a time; returns how many there were.
     @discardableResult
-    private func refuse(_ stage: Stage, for time: Duration) -> Int {
+    private func refuse(_ stage: ProxyHarness, for time: Duration) -> Int {
         var (count, passed) = (0, Duration.zero)
         while passed < time {
             while !stage.connector.openings.isEmpty {
@@ -52,8 +52,8 @@ import Testing
     }
 
     /// Accepts all connections and responds to all requests.
-    private func serve(_ stage: Stage) throws -> [String] {
-        var (requests, backends): ([String], [Wire]) = ([], [])
+    private func serve(_ stage: ProxyHarness) throws -> [String] {
+        var (requests, backends): ([String], [FakeConnection]) = ([], [])
         for _ in 0..<50 {
             while let backend = try stage.accept() { backends.append(backend) }
             for backend in backends where !backend.text.isEmpty {

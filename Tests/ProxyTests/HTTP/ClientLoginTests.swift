@@ -4,12 +4,12 @@ import Testing
 @testable import Proxy
 
 /// Backend connections pinned by NTLM authentication, tested with a manual clock.
-@Suite struct ClientLoginTests {
+@Suite struct PinnedConnectionsTests {
     private static let login = "GET /a HTTP/1.1\r\nHost: a\r\nAuthorization: NTLM TlRM\r\n\r\n"
     private static let ok = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
 
     /// Sends an NTLM request, and returns the client and backend connections.
-    private func logIn(_ stage: Stage) throws -> (client: Wire, backend: Wire) {
+    private func logIn(_ stage: ProxyHarness) throws -> (client: FakeConnection, backend: FakeConnection) {
         let client = try stage.client()
         client.send(Self.login)
         stage.settle()
@@ -18,7 +18,7 @@ import Testing
     }
 
     @Test func they_are_kept_beyond_the_number_that_others_are_kept_of() throws {
-        let stage = try Stage(", algorithm: ip_hash, keepalive: 1")
+        let stage = try ProxyHarness(", algorithm: ip_hash, keepalive: 1")
         let pairs = try (0..<3).map { _ in
             let pair = try self.logIn(stage)
             pair.backend.send(Self.ok)
@@ -41,7 +41,7 @@ import Testing
     }
 
     @Test func a_late_answer_to_a_client_that_has_logged_in_is_waited_for() throws {
-        let stage = try Stage(", retries: {per_try_timeout: 1s, hedge: true}")
+        let stage = try ProxyHarness(", retries: {per_try_timeout: 1s, hedge: true}")
         let (client, backend) = try self.logIn(stage)
         stage.pass(.seconds(2))
         #expect(stage.connector.openings.isEmpty)
@@ -52,7 +52,7 @@ import Testing
     }
 
     @Test func a_connection_that_was_in_use_when_its_client_went_is_not_kept() throws {
-        let stage = try Stage(", retries: {on: [503]}")
+        let stage = try ProxyHarness(", retries: {on: [503]}")
         let (client, first) = try self.logIn(stage)
         first.send("HTTP/1.1 503 Busy\r\nContent-Length: 4\r\n\r\nbu")
         stage.settle()

@@ -8,19 +8,19 @@ import Testing
 @testable import Proxy
 
 /// Compression within exchanges, without sockets.
-@Suite struct CompressedAnswerTests {
+@Suite struct ResponseCompressionTests {
     private static let get = "GET /a HTTP/1.1\r\nHost: a\r\nAccept-Encoding: gzip\r\n\r\n"
     private static let head = "HTTP/1.1 200 OK\r\nContent-Type: text/plain\r\n"
     private static let keys = ", compression: {encodings: gzip}"
 
-    private func play(_ script: (Stage) throws -> Void) throws {
-        let stage = try Stage(", algorithm: ip_hash", listener: Self.keys)
+    private func play(_ script: (ProxyHarness) throws -> Void) throws {
+        let stage = try ProxyHarness(", algorithm: ip_hash", listener: Self.keys)
         try script(stage)
         stage.end()
         #expect(stage.inFlight == [0, 0, 0] && stage.worker.exchangeCount == 0)
     }
 
-    private func ask(_ stage: Stage, _ request: String = Self.get) throws -> (client: Wire, backend: Wire) {
+    private func ask(_ stage: ProxyHarness, _ request: String = Self.get) throws -> (client: FakeConnection, backend: FakeConnection) {
         let client = try stage.client()
         client.send(request)
         stage.settle()
@@ -28,7 +28,7 @@ import Testing
     }
 
     /// Returns the payload that a client has received so far, and whether it is complete.
-    private func payload(_ client: Wire) throws -> (text: String, isWhole: Bool) {
+    private func payload(_ client: FakeConnection) throws -> (text: String, isWhole: Bool) {
         let end = try #require(client.text.firstRange(of: "\r\n\r\n")?.upperBound)
         let head = client.text[..<end]
         #expect(head.contains("Content-Encoding: gzip\r\n") && head.contains("Transfer-Encoding: chunked\r\n"))
@@ -98,7 +98,7 @@ import Testing
             backend.send("\(Self.head)Content-Length: \(text.utf8.count)\r\n\r\n\(text)")
             _ = backend.deliver()
             let part = try self.payload(client)
-            #expect(!part.isWhole && part.text.utf8.count <= CompressionLane.turnMax && text.hasPrefix(part.text))
+            #expect(!part.isWhole && part.text.utf8.count <= CompressionScheduler.turnMax && text.hasPrefix(part.text))
             #expect(stage.inFlight.reduce(0, +) == 1)
             stage.settle()
             let payload = try self.payload(client)
@@ -129,7 +129,7 @@ import Testing
         try self.play { stage in
             // The first response uses up the iteration's budget, so the others are queued. If each kept its
             // reservation, encoder memory would run out.
-            let sizes = [CompressionLane.turnMax] + Array(repeating: 3_000, count: 400)
+            let sizes = [CompressionScheduler.turnMax] + Array(repeating: 3_000, count: 400)
             let pairs = try sizes.map { _ in try self.ask(stage) }
             for ((_, backend), size) in zip(pairs, sizes) {
                 backend.send("\(Self.head)Content-Length: \(size)\r\n\r\n" + String(repeating: "x", count: size))
@@ -240,7 +240,7 @@ import Testing
     /// Sends a response with an ETag in two halves.
     ///
     /// Returns the body and whether the first half arrived early.
-    private func fetch(_ text: String, _ stage: Stage) throws -> (text: String, isEarly: Bool) {
+    private func fetch(_ text: String, _ stage: ProxyHarness) throws -> (text: String, isEarly: Bool) {
         let (client, backend) = try self.ask(stage)
         backend.send("\(Self.head)ETag: \"a\"\r\nConnection: close\r\nTransfer-Encoding: chunked\r\n\r\n")
         var isEarly = false
@@ -301,18 +301,18 @@ import Testing
     }
 
     @Test func stored_bodies_are_bounded_and_each_pool_has_its_own() {
-        let store = StoredBodies()
+        let store = CompressionCache()
         for key in 0..<40 {
             #expect(!store.beginRecording(of: key) && store.beginRecording(of: key))
-            let body = StoredBodies.Body()
-            body.plain = ByteBuffer(repeating: 0, count: StoredBodies.bodySizeMax)
+            let body = CompressionCache.Body()
+            body.plain = ByteBuffer(repeating: 0, count: CompressionCache.bodySizeMax)
             store.endRecording(of: key, as: body)
-            #expect(store.heldBytes <= StoredBodies.heldBytesMax && store.body(at: 0) != nil)
+            #expect(store.heldBytes <= CompressionCache.heldBytesMax && store.body(at: 0) != nil)
         }
         #expect(store.body(at: 1) == nil && store.body(at: 39) != nil)
-        let kind = CompressionLane.Kind(coding: .gzip, level: 1, isSmall: false)
+        let kind = CompressionScheduler.EncoderKind(coding: .gzip, level: 1, isSmall: false)
         func key(_ fields: String, _ pool: String) -> Int? {
-            Array("\(Self.head)\(fields)\r\n".utf8).withUnsafeBytes { StoredBodies.key(of: $0, from: pool, kind: kind) }
+            Array("\(Self.head)\(fields)\r\n".utf8).withUnsafeBytes { CompressionCache.key(of: $0, from: pool, kind: kind) }
         }
         #expect(key("", "a") == nil && key("ETag: \"a\"\r\n", "a") != key("ETag: \"a\"\r\n", "b"))
     }

@@ -24,7 +24,7 @@ import Testing
 
     @Test(arguments: 0..<24)
     func schedules(part: Int) throws {
-        let pools = try Self.pools.map { try Stage.configuration($0) }
+        let pools = try Self.pools.map { try ProxyHarness.configuration($0) }
         for number in 0..<100 {
             let seed = UInt64(part * 100 + number)
             var schedule = try Schedule(seed: seed, pools: pools)
@@ -38,7 +38,7 @@ import Testing
     private struct Schedule {
         /// A simulated client and its outstanding requests.
         struct Client {
-            let wire: Wire
+            let wire: FakeConnection
             /// Numbers of its requests, the oldest first.
             var requests: [Int] = []
             /// The unsent body bytes of the last request.
@@ -49,12 +49,12 @@ import Testing
 
         /// A backend connection and the requests received on it.
         struct Backend {
-            let wire: Wire
+            let wire: FakeConnection
             var heads = 0
             var answered = 0
         }
 
-        private let stage: Stage
+        private let stage: ProxyHarness
         private let pools: [Configuration]
         private var random: FastGenerator
         private var clients: [Client] = []
@@ -66,7 +66,7 @@ import Testing
         init(seed: UInt64, pools: [Configuration]) throws {
             self.random = FastGenerator(seed: seed)
             self.pools = pools
-            self.stage = try Stage(pools[Int(seed) % pools.count])
+            self.stage = try ProxyHarness(pools[Int(seed) % pools.count])
         }
 
         mutating func run() throws {

@@ -11,8 +11,8 @@ import Testing
     private static let ok = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
 
     /// Runs a script and checks that nothing leaks.
-    private func play(_ keys: String = "", listener: String = "", _ script: (Stage) throws -> Void) throws {
-        let stage = try Stage(keys, listener: listener)
+    private func play(_ keys: String = "", listener: String = "", _ script: (ProxyHarness) throws -> Void) throws {
+        let stage = try ProxyHarness(keys, listener: listener)
         try script(stage)
         stage.end()
         #expect(stage.inFlight == [0, 0, 0])
@@ -20,7 +20,7 @@ import Testing
     }
 
     /// Sends a request, and returns the client and backend connections.
-    private func ask(_ stage: Stage, _ request: String = Self.get) throws -> (client: Wire, backend: Wire) {
+    private func ask(_ stage: ProxyHarness, _ request: String = Self.get) throws -> (client: FakeConnection, backend: FakeConnection) {
         let client = try stage.client()
         client.send(request)
         stage.settle()

@@ -4,7 +4,7 @@ import Testing
 @testable import Proxy
 
 /// Buffered chunked requests get a `Content-Length`, since many applications cannot read chunked bodies.
-@Suite("Content-Length of buffered request bodies") struct GatheredBodyTests {
+@Suite("Content-Length of buffered request bodies") struct RequestBufferingTests {
     private static let ok = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
     private static let head = "POST / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n"
     /// The two causes of buffering: the pool's setting, and a route that inspects the body.
@@ -13,17 +13,17 @@ import Testing
         (listener: "routes: [{match: {body: {regex: gold}}, pool: other}, {pool: web}]", pool: ""),
     ]
 
-    private func stage(_ reason: (listener: String, pool: String)) throws -> Stage {
+    private func stage(_ reason: (listener: String, pool: String)) throws -> ProxyHarness {
         let yaml = """
             listeners: {web: {address: "127.0.0.1:0", \(reason.listener)}}
             pools:
               web: {backends: ["192.0.2.9:1"]\(reason.pool)}
               other: {backends: ["192.0.2.9:2"]}
             """
-        return try Stage(try Configuration.load(yaml: yaml, file: "test.yaml") { _ in nil })
+        return try ProxyHarness(try Configuration.load(yaml: yaml, file: "test.yaml") { _ in nil })
     }
 
-    private func end(_ stage: Stage) {
+    private func end(_ stage: ProxyHarness) {
         stage.end()
         #expect(stage.inFlight == [0] && stage.worker.exchangeCount == 0 && stage.worker.heldBytes == 0)
     }

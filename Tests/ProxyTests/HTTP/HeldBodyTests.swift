@@ -4,11 +4,11 @@ import Testing
 
 @testable import Proxy
 
-@Suite struct HeldBodyTests {
-    private func held(_ framing: RequestFraming, limit: Int = 10) -> HeldBody {
+@Suite struct RoutingBodyInspectorTests {
+    private func held(_ framing: RequestFraming, limit: Int = 10) -> RoutingBodyInspector {
         let limits = HeadLimits(headerSize: 1_024, headerFields: 10)
         let head = ByteBuffer(string: "head")
-        return HeldBody(head: head, headLimits: limits, framing: framing, limit: limit, routingCost: 0)
+        return RoutingBodyInspector(head: head, headLimits: limits, framing: framing, limit: limit, routingCost: 0)
     }
 
     @Test(arguments: ["3\r\nabc\r\n4;x=y\r\ndefg\r\n0\r\nT: 1\r\n\r\nGET /next", "7\r\nabcdefg\r\n0\r\n\r\n"])
@@ -16,7 +16,7 @@ import Testing
         let bytes = Array(text.utf8)
         for step in 1...bytes.count {
             var held = self.held(.chunked)
-            var progress = HeldBody.Progress.needsMore
+            var progress = RoutingBodyInspector.Progress.needsMore
             var end = 0
             while progress == .needsMore, end < bytes.count {
                 end = min(end + step, bytes.count)
@@ -46,7 +46,7 @@ import Testing
         var held = self.held(.chunked, limit: 100_000)
         let extended = "1;x=\(String(repeating: "y", count: 200))\r\na\r\n"
         var bytes = ByteBuffer()
-        var progress = HeldBody.Progress.needsMore
+        var progress = RoutingBodyInspector.Progress.needsMore
         for _ in 0..<2_000 where progress == .needsMore {
             bytes.writeString(extended)
             progress = held.look(at: bytes)

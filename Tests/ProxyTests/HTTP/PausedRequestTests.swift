@@ -4,7 +4,7 @@ import Testing
 @testable import Proxy
 
 /// Requests that are suspended while a reload changes pools and routes.
-@Suite struct PausedRequestTests {
+@Suite struct SuspendedRequestTests {
     private static let get = "GET /a HTTP/1.1\r\nHost: a\r\n\r\n"
     private static let ok = "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n"
 
@@ -29,7 +29,7 @@ import Testing
     ])
     func a_copy_goes_to_the_mirror_of_its_route_or_nowhere(pools: String, copied: [Int]) throws {
         let route = "{forward_auth: {pool: auth}, mirror: {pool: copies}, pool: web}"
-        let stage = try Stage(try Self.configuration("auth web copies", route: route))
+        let stage = try ProxyHarness(try Self.configuration("auth web copies", route: route))
         let client = try stage.client()
         client.send(Self.get)
         stage.settle()
@@ -48,7 +48,7 @@ import Testing
 
     @Test func a_body_that_decides_on_the_route_is_looked_at_by_the_new_routes() throws {
         let body = "{match: {body: {regex: gold}}, pool: "
-        let stage = try Stage(try Self.configuration("a b c", route: "\(body)c}, {pool: a}"))
+        let stage = try ProxyHarness(try Self.configuration("a b c", route: "\(body)c}, {pool: a}"))
         let client = try stage.client()
         client.send("POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 8\r\n\r\ngold")
         stage.settle()

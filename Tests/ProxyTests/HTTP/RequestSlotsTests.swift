@@ -7,7 +7,7 @@ import Testing
 struct RequestSlotsTests {
     @Test("the retry slot is released first, and every slot exactly once")
     func eachIsReleasedOnce() {
-        let (requests, retries) = (Slots(limit: 1), Slots(limit: 1))
+        let (requests, retries) = (SlotCounter(limit: 1), SlotCounter(limit: 1))
         var admitted = RequestSlots()
         let isAdmitted = admitted.acquire(from: requests)
         var slots = RequestSlots()

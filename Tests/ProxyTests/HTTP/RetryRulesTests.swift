@@ -132,16 +132,16 @@ import Testing
     }
 
     @Test func a_plan_follows_from_the_configuration() {
-        var retries = Retries.defaults
-        #expect(RetryPlan(retries).rules == RetryRules())
+        var retries = RetrySettings.defaults
+        #expect(RetryPolicy(retries).rules == RetryRules())
         retries.statuses = [502, 503]
         retries.attempts = 2
         retries.includesNonIdempotent = true
-        let plan = RetryPlan(retries)
+        let plan = RetryPolicy(retries)
         #expect(plan.rules.looksAtAnswers && plan.rules.includesNonIdempotent && plan.rules.attemptsMax == 2)
         #expect([200, 429, 500, 502, 503, 504].filter(plan.isReason(status:)) == [502, 503])
         retries.statuses = []
         retries.perTryTimeout = .milliseconds(20)
-        #expect(RetryPlan(retries).rules.looksAtAnswers && RetryPlan(retries).tryTimeout == 20_000_000)
+        #expect(RetryPolicy(retries).rules.looksAtAnswers && RetryPolicy(retries).tryTimeout == 20_000_000)
     }
 }

@@ -13,19 +13,19 @@ import NIOCore
 ///
 /// Exchanges and reloads run the real code. Active health checks need sockets, so ``publish(down:of:)`` simulates their
 /// results.
-final class Stage {
+final class ProxyHarness {
     /// Opens connections to backends that a test accepts.
-    final class Backends: Connector {
+    final class FakeConnector: Connector {
         /// Connections that are being opened, with their ports.
-        var openings: [(port: Int, wire: Wire)] = []
+        var openings: [(port: Int, wire: FakeConnection)] = []
 
         override func connect(
             to address: SocketAddress,
-            by tls: SecuredConnection?,
+            by tls: TLSConnectionState?,
             after header: ByteBuffer?,
             for worker: Worker
         ) -> Connection {
-            let wire = Wire()
+            let wire = FakeConnection()
             self.openings.append((address.port ?? 0, wire))
             return wire
         }
@@ -38,23 +38,23 @@ final class Stage {
     }
 
     /// State shared by the node and the test, used only on the test's thread.
-    private final class Surroundings: @unchecked Sendable {
+    private final class SharedState: @unchecked Sendable {
         let clock = LoopClock(showing: 0)
-        let connector = Backends()
+        let connector = FakeConnector()
     }
 
-    let loop = StageLoop()
+    let loop = HarnessEventLoop()
     let clock: LoopClock
     let server: ProxyServer
-    let connector: Backends
-    private let executor = StageExecutor()
+    let connector: FakeConnector
+    private let executor = HarnessExecutor()
     private let listenerKeys: String
     /// All connections so far.
-    private(set) var wires: [Wire] = []
+    private(set) var wires: [FakeConnection] = []
 
     /// Creates a node whose pool `main` has backends on ports 1, 2 and 3, with the extra pool `keys`.
     convenience init(_ keys: String = "", listener: String = "") throws {
-        try self.init(Stage.configuration(keys, listener: listener), listenerKeys: listener)
+        try self.init(ProxyHarness.configuration(keys, listener: listener), listenerKeys: listener)
     }
 
     /// The configuration of such a node.
@@ -68,14 +68,14 @@ final class Stage {
 
     init(_ configuration: Configuration, listenerKeys: String = "") throws {
         self.listenerKeys = listenerKeys
-        let (loop, shared) = (self.loop, Surroundings())
+        let (loop, shared) = (self.loop, SharedState())
         self.clock = shared.clock
         self.connector = shared.connector
         let configuration = Self.playable(configuration)
         self.server = try ProxyServer(
             configuration: configuration,
             nodeName: "lb-1",
-            loops: LoopStart { log, answers, random in
+            loops: WorkerFactory { log, answers, random in
                 let worker = Worker(
                     index: 0,
                     eventLoop: loop,
@@ -90,7 +90,7 @@ final class Stage {
             controlLoop: loop,
             logger: Logger(label: "test", factory: { _ in SwiftLogNoOpLogHandler() }),
             stickyKeys: { configuration in
-                let keys = try ChangingServer.stickyKeys().values.first
+                let keys = try DynamicPoolServer.stickyKeys().values.first
                 return Dictionary(uniqueKeysWithValues: configuration.pools.map { ($0.name, keys) }).compactMapValues {
                     $0
                 }
@@ -114,7 +114,7 @@ final class Stage {
     private func open(_ configuration: Configuration) throws {
         try self.server.maps.read(configuration)
         for listener in configuration.listeners {
-            let slots = ListenerSlots(listener)
+            let slots = ListenerConcurrencyLimits(listener)
             let settings = try ListenerSettings(
                 listener,
                 fallbackHost: "127.0.0.1:80",
@@ -139,12 +139,12 @@ final class Stage {
     // MARK: Actions
 
     /// Connects a client.
-    func client(to listener: Int = 0) throws -> Wire {
-        let (wire, listener) = (Wire(), self.worker.listeners[listener])
+    func client(to listener: Int = 0) throws -> FakeConnection {
+        let (wire, listener) = (FakeConnection(), self.worker.listeners[listener])
         if let router = listener.settings.streamRouter {
-            StreamConnection.begin(
+            TCPProxyStream.begin(
                 on: wire,
-                entrance: Entrance(worker: self.worker, listener: listener),
+                entrance: ConnectionDispatcher(worker: self.worker, listener: listener),
                 router: router
             )
         } else {
@@ -157,7 +157,7 @@ final class Stage {
 
     /// Accepts the oldest pending backend connection, optionally only one to `port`.
     @discardableResult
-    func accept(port: Int? = nil) throws -> Wire? {
+    func accept(port: Int? = nil) throws -> FakeConnection? {
         guard let index = self.connector.openings.firstIndex(where: { port == nil || $0.port == port }) else {
             return nil
         }
@@ -188,8 +188,8 @@ final class Stage {
     }
 
     /// Starts a reload that advances with each call to ``resumeTasks()``.
-    func beginReload(_ configuration: Configuration) -> StageReload {
-        let (reload, server, configuration) = (StageReload(), self.server, Self.playable(configuration))
+    func beginReload(_ configuration: Configuration) -> HarnessReload {
+        let (reload, server, configuration) = (HarnessReload(), self.server, Self.playable(configuration))
         Task(executorPreference: self.executor) {
             do {
                 try await server.reload(configuration)
@@ -273,7 +273,7 @@ final class Stage {
 }
 
 /// A reload that a test advances step by step.
-final class StageReload: Sendable {
+final class HarnessReload: Sendable {
     private let result = NIOLockedValueBox<(isOver: Bool, error: (any Error)?)>((false, nil))
 
     var isUnderWay: Bool { !self.result.withLockedValue { $0.isOver } }

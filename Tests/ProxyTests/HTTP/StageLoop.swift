@@ -7,7 +7,7 @@ import NIOEmbedded
 /// An event loop that a test steps on its own thread.
 ///
 /// Other threads may submit tasks.
-final class StageLoop: EventLoop, @unchecked Sendable {
+final class HarnessEventLoop: EventLoop, @unchecked Sendable {
     private let inner = EmbeddedEventLoop()
     private let thread = pthread_self()
     private let arrived = NIOLockedValueBox<[@Sendable () -> Void]>([])
@@ -46,7 +46,7 @@ final class StageLoop: EventLoop, @unchecked Sendable {
 }
 
 /// Runs a node's async tasks on the test's thread, one step at a time.
-final class StageExecutor: TaskExecutor {
+final class HarnessExecutor: TaskExecutor {
     private let jobs = NIOLockedValueBox<[UnownedJob]>([])
 
     func enqueue(_ job: consuming ExecutorJob) {

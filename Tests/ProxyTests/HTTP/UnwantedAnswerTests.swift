@@ -4,12 +4,12 @@ import Testing
 @testable import HTTPWire
 @testable import Proxy
 
-@Suite struct UnwantedAnswerTests {
-    private func answer(_ framing: ResponseFraming, keepAlive: Bool = true) -> UnwantedAnswer? {
+@Suite struct ResponseDrainerTests {
+    private func answer(_ framing: ResponseFraming, keepAlive: Bool = true) -> ResponseDrainer? {
         var head = ResponseHead()
         head.framing = framing
         head.keepAlive = keepAlive
-        return UnwantedAnswer(head)
+        return ResponseDrainer(head)
     }
 
     @Test func only_an_answer_with_a_near_end_is_read() {

@@ -7,7 +7,7 @@ import NIOCore
 /// An in-memory connection whose peer is driven by the test.
 ///
 /// Like a socket, it delivers bytes only after a read request, and never reentrantly.
-final class Wire: Connection {
+final class FakeConnection: Connection {
     /// The text that the node has sent and the test has not taken.
     var text = ""
     /// The same data as raw bytes.
@@ -162,6 +162,6 @@ final class Wire: Connection {
 
     override func reset() { self.close() }
 
-    override var remotePlace: ProxyHeader.Place? { ProxyHeader.Place(IPAddress(v4: 0xC000_0201), port: 40_000) }
-    override var localPlace: ProxyHeader.Place? { ProxyHeader.Place(IPAddress(v4: 0xC000_0202), port: 80) }
+    override var remotePlace: ProxyProtocolHeader.AddressAndPort? { ProxyProtocolHeader.AddressAndPort(IPAddress(v4: 0xC000_0201), port: 40_000) }
+    override var localPlace: ProxyProtocolHeader.AddressAndPort? { ProxyProtocolHeader.AddressAndPort(IPAddress(v4: 0xC000_0202), port: 80) }
 }

@@ -2,9 +2,9 @@ import Testing
 
 @testable import Proxy
 
-@Suite struct DownstreamStateMachineTests {
+@Suite struct GoAwayStateMachineTests {
     @Test func requestsStopTheWaitForOne() {
-        var machine = DownstreamStateMachine()
+        var machine = GoAwayStateMachine()
         #expect(machine.streamBegan() == .stopWaiting)
         #expect(machine.streamBegan() == .none)
         #expect(machine.streamEnded() == .none)
@@ -12,13 +12,13 @@ import Testing
     }
 
     @Test func anIdleConnectionEnds() {
-        var machine = DownstreamStateMachine()
+        var machine = GoAwayStateMachine()
         #expect(machine.deadlinePassed() == .end)
         #expect(machine.deadlinePassed() == .close)
     }
 
     @Test func aDrainSaysTwiceThatItEnds() {
-        var machine = DownstreamStateMachine()
+        var machine = GoAwayStateMachine()
         _ = machine.streamBegan()
         #expect(machine.drain() == .announceEnd)
         #expect(machine.drain() == .none)
@@ -31,13 +31,13 @@ import Testing
     }
 
     @Test func aDrainWithoutRequestsWaitsForThoseOnTheirWay() {
-        var machine = DownstreamStateMachine()
+        var machine = GoAwayStateMachine()
         #expect(machine.drain() == .announceEnd)
         #expect(machine.deadlinePassed() == .end)
     }
 
     @Test func refusingLetsFinishWhatIsThere() {
-        var machine = DownstreamStateMachine()
+        var machine = GoAwayStateMachine()
         _ = machine.streamBegan()
         #expect(machine.refuse() == .refuse)
         #expect(machine.refuse() == .none)
@@ -45,17 +45,17 @@ import Testing
     }
 
     @Test func aClientThatEndsIsStillAnswered() {
-        var machine = DownstreamStateMachine()
+        var machine = GoAwayStateMachine()
         _ = machine.streamBegan()
         #expect(machine.inputClosed() == .none)
         #expect(machine.streamEnded() == .end)
         #expect(machine.inputClosed() == .close)
-        var idle = DownstreamStateMachine()
+        var idle = GoAwayStateMachine()
         #expect(idle.inputClosed() == .close)
     }
 
     @Test func aFailureEndsItOnce() {
-        var machine = DownstreamStateMachine()
+        var machine = GoAwayStateMachine()
         _ = machine.streamBegan()
         #expect(machine.failed() == .end)
         #expect(machine.failed() == .none)

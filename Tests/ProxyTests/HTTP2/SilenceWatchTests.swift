@@ -3,12 +3,12 @@ import Testing
 @testable import Proxy
 
 @Suite("Silent HTTP/2 backends")
-struct SilenceWatchTests {
-    private static let time = SilenceWatch.time
+struct HTTP2PingMonitorTests {
+    private static let time = HTTP2PingMonitor.time
 
     @Test("a silent backend with pending requests is pinged, then marked unresponsive")
     func silent() {
-        var watch = SilenceWatch()
+        var watch = HTTP2PingMonitor()
         let actions = (1...5).map { watch.look(isAwaited: true, now: UInt64($0) * Self.time) }
         #expect(actions == [.none, .ask, .giveUp, .none, .none])
         watch.heard(isAnswer: true)
@@ -17,13 +17,13 @@ struct SilenceWatchTests {
 
     @Test("a backend with nothing pending is not pinged")
     func idle() {
-        var watch = SilenceWatch()
+        var watch = HTTP2PingMonitor()
         for look in 1...10 { #expect(watch.look(isAwaited: false, now: UInt64(look) * Self.time) == .none) }
     }
 
     @Test("a live but quiet backend is pinged twice, then once every five minutes")
     func spacing() {
-        var watch = SilenceWatch()
+        var watch = HTTP2PingMonitor()
         var questions: [UInt64] = []
         for look in 1...150 {
             let now = UInt64(look) * Self.time

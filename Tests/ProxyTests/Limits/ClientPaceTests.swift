@@ -2,12 +2,12 @@ import Testing
 
 @testable import Proxy
 
-@Suite struct ClientPaceTests {
+@Suite struct MinimumRateTrackerTests {
     private static let second: UInt64 = 1_000_000_000
 
     /// Simulates a client that stalls for ten seconds before each chunk.
-    private func pace(_ parts: Int) -> ClientPace {
-        var pace = ClientPace(rate: 100, grace: 30 * Self.second)
+    private func pace(_ parts: Int) -> MinimumRateTracker {
+        var pace = MinimumRateTracker(rate: 100, grace: 30 * Self.second)
         for part in 0..<parts {
             let now = UInt64(part) * 10 * Self.second
             pace.waitEnded(now: now)
@@ -24,7 +24,7 @@ import Testing
     }
 
     @Test func time_in_which_others_were_waited_for_does_not_count() {
-        var pace = ClientPace(rate: 100, grace: Self.second)
+        var pace = MinimumRateTracker(rate: 100, grace: Self.second)
         pace.waitBegan(now: 0)
         pace.waitEnded(now: Self.second)
         // The backend is slow.

@@ -5,7 +5,7 @@ import Testing
 
 @Suite struct ConnectionSlotsTests {
     /// Counts notifications of a free slot.
-    private final class Told: Sendable {
+    private final class CallCounter: Sendable {
         let count = Atomic<Int>(0)
         var now: Int { self.count.load(ordering: .relaxed) }
         func tell() { self.count.wrappingAdd(1, ordering: .relaxed) }
@@ -13,7 +13,7 @@ import Testing
 
     @Test func whoever_waits_is_told_once_when_one_leaves() {
         let slots = ConnectionSlots(limit: 1)
-        let told = Told()
+        let told = CallCounter()
         #expect(slots.isLimited && slots.room == 1)
         slots.enter()
         slots.whenRoom { told.tell() }
@@ -27,14 +27,14 @@ import Testing
 
     @Test func there_may_be_room_already() {
         let slots = ConnectionSlots(limit: 1)
-        let told = Told()
+        let told = CallCounter()
         slots.whenRoom { told.tell() }
         #expect(told.now == 1)
     }
 
     @Test func a_higher_limit_makes_room_and_none_counts_nobody() {
         let slots = ConnectionSlots(limit: 1)
-        let told = Told()
+        let told = CallCounter()
         for _ in 0..<3 { slots.enter() }
         #expect(slots.room == 0)
         slots.whenRoom { told.tell() }

@@ -4,11 +4,11 @@ import Testing
 
 @testable import Proxy
 
-@Suite struct IdleMemoryTests {
-    private static let much = MemoryReview.least
+@Suite struct HeapTrimmerTests {
+    private static let much = HeapTrimPolicy.least
 
     @Test func memory_is_given_back_when_it_stays_unused() {
-        var review = MemoryReview()
+        var review = HeapTrimPolicy()
         #expect(
             [Self.much, 0, Self.much, Self.much - 1, Self.much].map { review.isDue(idle: $0) }
                 == [Bool](repeating: false, count: 5)
@@ -18,7 +18,7 @@ import Testing
     }
 
     @Test func what_cannot_be_given_back_is_not_tried_again() {
-        var review = MemoryReview()
+        var review = HeapTrimPolicy()
         review.gaveBack(leaving: 2 * Self.much)
         #expect((0..<9).map { _ in review.isDue(idle: 2 * Self.much) }.allSatisfy { !$0 })
         // Some of it was used in between, and is free again.
@@ -40,14 +40,14 @@ import Testing
         let places = blocks.map { UInt(bitPattern: $0) }
         for block in blocks { block.deallocate() }
         let before = self.pagesInMemory(at: places, size: size)
-        IdleMemory.giveBack()
+        HeapTrimmer.giveBack()
         let after = self.pagesInMemory(at: places, size: size)
         #expect(before > 6_000 && after < before / 10, "\(before) pages before, \(after) after")
         for object in objects { object.deallocate() }
     }
 
     @Test func the_kernel_is_told_not_to_fill_the_gaps_with_huge_pages() throws {
-        _ = IdleMemory()
+        _ = HeapTrimmer()
         let status = try String(contentsOfFile: "/proc/self/status", encoding: .utf8)
         #expect(status.contains("THP_enabled:\t0\n"))
     }

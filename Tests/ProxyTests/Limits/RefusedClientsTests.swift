@@ -5,16 +5,16 @@ import Testing
 
 @testable import Proxy
 
-@Suite("Logging of clients rejected by limits") struct RefusedClientsTests {
-    private func refused(_ count: Int, from client: String = "192.0.2.1") -> RefusedClients {
-        var refused = RefusedClients()
+@Suite("Logging of clients rejected by limits") struct RejectedClientLogTests {
+    private func refused(_ count: Int, from client: String = "192.0.2.1") -> RejectedClientLog {
+        var refused = RejectedClientLog()
         for _ in 0..<count { refused.add(.clientLimit, by: IPAddress(client), at: "db") }
         return refused
     }
 
     @Test("the first rejection is logged immediately, then a total per minute")
     func sums() {
-        var all = RefusedClients()
+        var all = RejectedClientLog()
         func told(at seconds: Int) -> [String] {
             all.takeDue(now: .seconds(seconds)).map { "\($0.refusals.client) \($0.refusals.count)" }
         }

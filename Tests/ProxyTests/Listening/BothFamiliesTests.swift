@@ -8,7 +8,7 @@ import Testing
 @testable import Proxy
 
 /// `[::]` accepts both IPv4 and IPv6, regardless of `net.ipv6.bindv6only`.
-@Suite struct BothFamiliesTests {
+@Suite struct DualStackTests {
     /// Whether a socket opened in a `bindv6only` network namespace accepts IPv4; nil if namespaces are not permitted.
     private func takesIPv4(_ open: @escaping @Sendable () throws -> CInt) async throws -> Bool? {
         // A dedicated thread enters the namespace, which ends with it.

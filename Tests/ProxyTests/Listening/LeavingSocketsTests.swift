@@ -6,7 +6,7 @@ import Testing
 @testable import EventLoops
 @testable import Proxy
 
-@Suite struct LeavingSocketsTests {
+@Suite struct RetiringSocketsTests {
     private let old: ListeningSocket
     private let port: Int
 
@@ -25,7 +25,7 @@ import Testing
     @Test(arguments: ["0.0.0.0", "::", "127.0.0.1"])
     func a_socket_that_leaves_makes_room_for_its_successor(host: String) throws {
         defer { self.old.close() }
-        let successor = try LeavingSockets([self.old]).open(.ip(host, port: self.port))
+        let successor = try RetiringSockets([self.old]).open(.ip(host, port: self.port))
         #expect(successor.localAddress.port == self.port)
         #expect(!self.isShared(successor) && !self.isShared(self.old))
         successor.close()
@@ -36,7 +36,7 @@ import Testing
         let leaving = try ListeningSocket.open(.ip("127.0.0.2", port: self.port))
         defer { leaving.close() }
         let error = #expect(throws: ListeningSocket.Failure.self) {
-            _ = try LeavingSockets([leaving]).open(.ip("0.0.0.0", port: self.port))
+            _ = try RetiringSockets([leaving]).open(.ip("0.0.0.0", port: self.port))
         }
         #expect(error?.errno == EADDRINUSE)
         #expect(!self.isShared(leaving) && !self.isShared(self.old))

@@ -28,19 +28,19 @@ struct SocketAcceptorTests {
         arguments: ["127.0.0.1", "::1", "unix"]
     )
     func crowd(host: String) async throws {
-        let directory = try TemporaryFolder()
+        let directory = try TemporaryDirectory()
         let socket = try ListeningSocket.open(host == "unix" ? .unix("\(directory.path)/socket") : .ip(host, port: 0))
         var random = FastGenerator(seed: 1)
-        let workers = try Worker.start(count: 1, log: nil, answers: AnswerBook(nodeName: "lb-1"), random: &random)
+        let workers = try Worker.start(count: 1, log: nil, answers: ErrorResponseWriter(nodeName: "lb-1"), random: &random)
         let (worker, listener) = (workers[0], try Sample.listener())
-        let entrance = Entrance(worker: worker, listener: listener)
+        let entrance = ConnectionDispatcher(worker: worker, listener: listener)
         try await worker.eventLoop.submit { worker.add(listener) }.get()
         let logger = Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
         let acceptor = try await SocketAcceptor.start(
             socket,
             on: entrance,
             entrances: [entrance],
-            alarm: AcceptAlarm(listener: "web", logger: logger)
+            alarm: AcceptErrorLogger(listener: "web", logger: logger)
         )
         let connected = NIOLockedValueBox(0)
         let clients = NIOThreadPool(numberOfThreads: 4)

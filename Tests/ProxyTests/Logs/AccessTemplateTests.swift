@@ -7,18 +7,18 @@ import Testing
 @testable import Proxy
 @testable import Routing
 
-@Suite("Access log templates") struct AccessTemplateTests {
+@Suite("Access log templates") struct AccessLogTemplateTests {
     /// Renders a template for a request.
     ///
     /// `head` is nil for a request that was rejected unparsed.
     private func line(
         _ text: String,
         _ head: String?,
-        _ outcome: AccessOutcome = AccessOutcome(),
+        _ outcome: AccessLogOutcome = AccessLogOutcome(),
         redacts: Bool = true,
         isForOutput: Bool = false
     ) throws -> String {
-        let template = AccessTemplate(Template(text, isForLog: true), redacts: redacts, isForOutput: isForOutput)
+        let template = AccessLogTemplate(Template(text, isForLog: true), redacts: redacts, isForOutput: isForOutput)
         var kept = ByteBuffer()
         template.begin(
             &kept,
@@ -45,14 +45,14 @@ import Testing
     private static let head = "GET /a?b=c HTTP/1.1\r\nHost: a.example\r\nUser-Agent: curl/8 \"x\"\r\nX-A: \\\r\n\r\n"
 
     @Test func have_what_the_combined_format_has() throws {
-        let outcome = AccessOutcome(status: 200, bytes: (0, 123))
+        let outcome = AccessLogOutcome(status: 200, bytes: (0, 123))
         #expect(
             try self.line(Self.combined, Self.head, outcome) == """
                 192.0.2.1 - - [22/Dec/2026:13:00:00 +0000] "GET /a?b=c HTTP/1.1" 200 123 "-" "curl/8 \\x22x\\x22"
 
                 """
         )
-        let refused = AccessOutcome(status: 400, reason: .malformedRequest)
+        let refused = AccessLogOutcome(status: 400, reason: .malformedRequest)
         #expect(
             try self.line(Self.combined, nil, refused)
                 == "192.0.2.1 - - [22/Dec/2026:13:00:00 +0000] \"-\" 400 0 \"-\" \"-\"\n"
@@ -77,12 +77,12 @@ import Testing
     @Test func keep_the_order_of_the_template() throws {
         let text =
             "${status} ${path} ${client} ${reason|fine} ${query:b} ${header:x-a} ${total_ms} ${request_id} ${header:x}"
-        let outcome = AccessOutcome(status: 204, total: 1_002_003)
+        let outcome = AccessLogOutcome(status: 204, total: 1_002_003)
         #expect(try self.line(text, Self.head, outcome) == "204 /a 192.0.2.1 fine c \\x5c 1.002 id -\n")
     }
 
     @Test func have_times_in_seconds_too() throws {
-        let outcome = AccessOutcome(status: 204, total: 2_345_678_901)
+        let outcome = AccessLogOutcome(status: 204, total: 2_345_678_901)
         #expect(try self.line("${total_ms} ${total_s} ${sent_s}", Self.head, outcome) == "2345.678 2.345 -\n")
     }
 
@@ -92,23 +92,23 @@ import Testing
     }
 
     @Test func have_the_user_as_one_word() throws {
-        let user = AccessOutcome(user: "ann \"b\" \n[x] ")
+        let user = AccessLogOutcome(user: "ann \"b\" \n[x] ")
         #expect(try self.line("- ${user} [", Self.head, user) == #"- ann\x20\x22b\x22\x20\x0a[x]\x20 ["# + "\n")
         #expect(try self.line("- ${user} [", Self.head) == "- - [\n")
         #expect(try self.line(#"{"user":"${user}"}"#, Self.head, user) == #"{"user":"ann \"b\" \u000a[x] "}"# + "\n")
     }
 
     @Test func have_what_is_proven_later() throws {
-        let template = AccessTemplate(
+        let template = AccessLogTemplate(
             Template("${client} ${path} ${header:x-a} ${user_agent} ${header:x-b} ${header:referer}", isForLog: true)
         )
-        let (before, names) = (ProvenFields(FieldNames(["x-a"])), FieldNames(["x-a"]))
-        let after = ProvenFields(before, proving: names, ProvenLines([("X-A", Array("ann".utf8))]))
+        let (before, names) = (IdentityHeaders(HeaderNameSet(["x-a"])), HeaderNameSet(["x-a"]))
+        let after = IdentityHeaders(before, proving: names, IdentityHeaderLines([("X-A", Array("ann".utf8))]))
         var kept = ByteBuffer()
         template.begin(&kept, time: "", commonTime: "", client: "192.0.2.1", listener: "web", tls: nil)
         func line() -> String {
             var output: [UInt8] = []
-            template.finish(kept, AccessOutcome(), into: &output)
+            template.finish(kept, AccessLogOutcome(), into: &output)
             return String(decoding: output, as: UTF8.self)
         }
         let head = Self.head.replacing("\r\n\r\n", with: "\r\nX-B: b\r\nReferer: /?token=x\r\n\r\n")
@@ -154,7 +154,7 @@ import Testing
             try #require(plain.utf8.firstIndex(of: 10) == plain.utf8.index(before: plain.utf8.endIndex))
             let members = shown.enumerated().map { "\"\($0)\":\"${\($1)}\"" }.joined(separator: ",")
             let json = try self.line("{\(members)}", head)
-            let read = try #require(JSONCheck.members(of: json.utf8.dropLast()), "\(json)")
+            let read = try #require(FlatJSONParser.members(of: json.utf8.dropLast()), "\(json)")
             try #require(read.count == shown.count)
             if let place = shown.firstIndex(of: "header:x-a"), !field.contains("é"), !field.trimmingBlanks.isEmpty {
                 try #require(read["\(place)"] == .string(field.trimmingBlanks), "\(json)")

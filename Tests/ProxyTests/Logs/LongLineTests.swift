@@ -8,7 +8,7 @@ import Testing
 @testable import Proxy
 @testable import Routing
 
-@Suite("Truncation of long log lines") struct LongLineTests {
+@Suite("Truncation of long log lines") struct LogLineTruncatorTests {
     private func object(_ members: [(String, String)]) -> [UInt8] {
         var line = ByteBuffer(string: "{\"time\":\"2026-12-22T13:00:00.001Z\"")
         for (name, value) in members {
@@ -23,9 +23,9 @@ import Testing
     @Test func keep_all_members_of_an_object() throws {
         let agent = "Mozilla \"5\" " + String(repeating: "é\\", count: 1_000)
         let line = self.object([("target", "/a?b=:\"c"), ("user_agent", agent), ("referer", "")])
-        let short = LongLine(object: line).shortened(to: 500)
+        let short = LogLineTruncator(object: line).shortened(to: 500)
         #expect((480...500).contains(short.count) && short.last == UInt8(ascii: "\n"))
-        let members = try #require(JSONCheck.members(of: short.dropLast()))
+        let members = try #require(FlatJSONParser.members(of: short.dropLast()))
         #expect(members["shortened"] == .true && members["status"] == .number(200))
         #expect(members["target"] == .string("/a?b=:\"c") && members["referer"] == .string(""))
         guard case .string(let text)? = members["user_agent"] else {
@@ -36,31 +36,31 @@ import Testing
     }
 
     @Test func are_as_they_were_where_they_fit_exactly() async throws {
-        let directory = try TemporaryFolder()
+        let directory = try TemporaryDirectory()
         let place = Configuration.Log.AccessDestination.file(directory.file("file"))
         let agent = String(repeating: "x", count: 1_000)
         let whole = self.object([("user_agent", agent)])
         var settings = Configuration.Log(level: .info, access: place)
         settings.messageMax = whole.count
-        let log = LoopAccessLog(try #require(AccessLog(settings, counts: LogCounts())))
+        let log = LoopAccessLog(try #require(AccessLog(settings, counts: LogLossCounters())))
         log.append(ByteBuffer(bytes: whole))
         log.append(ByteBuffer(bytes: self.object([("user_agent", agent + "x")])))
         log.flush()
         #expect(await log.log.output.written())
-        let lines = try #require(TemporaryFolder.content(of: directory.file("file"))).split(separator: 10)
+        let lines = try #require(TemporaryDirectory.content(of: directory.file("file"))).split(separator: 10)
         #expect(lines.count == 2 && Array(lines[0]) == whole.dropLast() && lines[1].count < whole.count)
-        #expect(JSONCheck.members(of: lines[1])?["shortened"] == .true)
+        #expect(FlatJSONParser.members(of: lines[1])?["shortened"] == .true)
     }
 
     private func line(_ template: String, _ head: String, lineMax: Int) -> [UInt8] {
-        let template = AccessTemplate(Template(template, isForLog: true))
+        let template = AccessLogTemplate(Template(template, isForLog: true))
         var kept = ByteBuffer()
         template.begin(&kept, time: "t", commonTime: "c", client: "192.0.2.1", listener: "web", tls: nil)
         _ = Sample.withRequest(head) { parser, bytes in
             template.describe(&kept, RequestView(parser, bytes), version: "HTTP/1.1", requestID: "id")
         }
         var output = Array("before\n".utf8)
-        template.finish(kept, AccessOutcome(status: 200, bytes: (0, 123)), lineMax: lineMax, into: &output)
+        template.finish(kept, AccessLogOutcome(status: 200, bytes: (0, 123)), lineMax: lineMax, into: &output)
         #expect(output.starts(with: "before\n".utf8))
         return Array(output.dropFirst("before\n".utf8.count))
     }
@@ -96,11 +96,11 @@ import Testing
             let line = self.object(members)
             let sizeMax = 250 + maker.below(1_000)
             guard line.count > sizeMax else { return }
-            let short = LongLine(object: line).shortened(to: sizeMax)
+            let short = LogLineTruncator(object: line).shortened(to: sizeMax)
             // No more is removed than necessary. An escaped character takes up to 24 bytes.
             let most = sizeMax - members.count * 24 - 30
             try #require(short.count <= sizeMax && short.count > most, "\(short.count) of \(sizeMax)")
-            let read = try #require(JSONCheck.members(of: short.dropLast()), "\(short)")
+            let read = try #require(FlatJSONParser.members(of: short.dropLast()), "\(short)")
             try #require(read.count == members.count + 3)
             for (name, value) in members {
                 let shown = value.utf8.map { String(Unicode.Scalar($0)) }.joined()

@@ -13,12 +13,12 @@ import Testing
 @Suite struct LoopAccessLogTests {
     private struct NotARequest: Error {}
 
-    private let directory: TemporaryFolder
-    private let counts = LogCounts()
+    private let directory: TemporaryDirectory
+    private let counts = LogLossCounters()
     private let log: LoopAccessLog
 
     init() throws {
-        self.directory = try TemporaryFolder()
+        self.directory = try TemporaryDirectory()
         let place = Configuration.Log.AccessDestination.file(self.directory.file("file"))
         let log = AccessLog(Configuration.Log(level: .info, access: place), counts: self.counts)
         self.log = LoopAccessLog(try #require(log))
@@ -29,7 +29,7 @@ import Testing
         let backends = [
             Sample.backend("a", .ip("127.0.0.1", port: 1)), Sample.backend("b:80", .ip("127.0.0.1", port: 2)),
         ]
-        let shared = PoolShared(pool: Sample.pool(backends), loops: 1)
+        let shared = SharedPool(pool: Sample.pool(backends), loops: 1)
         let table = PickTable(algorithm: .random, backends: [])
         let snapshot = PoolSnapshot(
             roster: shared.roster,
@@ -64,7 +64,7 @@ import Testing
         return line
     }
 
-    private func end(_ line: inout ByteBuffer, _ record: ExchangeRecord = ExchangeRecord(), reason: AnswerReason? = nil)
+    private func end(_ line: inout ByteBuffer, _ record: ExchangeRecord = ExchangeRecord(), reason: LocalResponseReason? = nil)
     {
         self.log.end(
             &line,
@@ -81,7 +81,7 @@ import Testing
     private func lines() async throws -> [[UInt8]] {
         self.log.flush()
         await self.log.log.output.close()
-        let content = try #require(TemporaryFolder.content(of: self.directory.file("file")))
+        let content = try #require(TemporaryDirectory.content(of: self.directory.file("file")))
         #expect(content.last == UInt8(ascii: "\n"))
         return content.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false).dropLast().map {
             Array($0)
@@ -102,7 +102,7 @@ import Testing
         let second = pool.roster.backends[1]
         self.log.end(&line, record: record, reason: nil, pool: pool, backend: second, requestBytes: 17, now: now)
         let lines = try await self.lines()
-        var members = try #require(lines.first.flatMap { JSONCheck.members(of: $0) })
+        var members = try #require(lines.first.flatMap { FlatJSONParser.members(of: $0) })
         let time = members.removeValue(forKey: "time")
         guard case .string(let text) = time else {
             Issue.record("time is \(String(describing: time))")
@@ -121,12 +121,12 @@ import Testing
         withExtendedLifetime(worker) {}
     }
 
-    @Test(arguments: AnswerReason.allCases)
-    func an_exchange_without_a_response_says_why(reason: AnswerReason) async throws {
+    @Test(arguments: LocalResponseReason.allCases)
+    func an_exchange_without_a_response_says_why(reason: LocalResponseReason) async throws {
         var line = try self.begin("GET / HTTP/1.0\r\n\r\n")
         self.end(&line, reason: reason)
         let lines = try await self.lines()
-        let members = try #require(lines.first.flatMap { JSONCheck.members(of: $0) })
+        let members = try #require(lines.first.flatMap { FlatJSONParser.members(of: $0) })
         #expect(members["error"] == .string("\(reason.errorType)") && members["reason"] == .string("\(reason.name)"))
         #expect(members["protocol"] == .string("HTTP/1.0") && members["host"] == .string(""))
         #expect(members["status"] == .number(0))
@@ -138,7 +138,7 @@ import Testing
         let fields = "Host: h\r\nReferer: https://a/?code=x&state=y\r\n"
         var line = try self.begin("GET /a/../b?token=x&c=\"d HTTP/1.1\r\n\(fields)\r\n")
         self.end(&line)
-        let members = try #require(try await self.lines().first.flatMap { JSONCheck.members(of: $0) })
+        let members = try #require(try await self.lines().first.flatMap { FlatJSONParser.members(of: $0) })
         #expect(members["target"] == .string("/a/../b?token=REDACTED&c=\"d"))
         #expect(members["referer"] == .string("https://a/?code=REDACTED&state=y"))
     }
@@ -150,7 +150,7 @@ import Testing
         let lines = try await self.lines()
         let bytes = try #require(lines.first)
         #expect(bytes.allSatisfy { (0x20..<0x7F).contains($0) })
-        let members = try #require(JSONCheck.members(of: bytes))
+        let members = try #require(FlatJSONParser.members(of: bytes))
         // Bytes that may be invalid UTF-8 are written as U+00xx.
         let shown = client.utf8.map { String(Unicode.Scalar($0)) }.joined()
         #expect(members["client"] == .string(shown) && members["listener"] == .string("\""))
@@ -167,7 +167,7 @@ import Testing
         let lines = try await self.lines()
         #expect(lines.count == expected.count && expected.count > 90)
         for (line, byte) in zip(lines, expected) {
-            let target = JSONCheck.members(of: line)?["target"]
+            let target = FlatJSONParser.members(of: line)?["target"]
             #expect(target == .string("/" + String(Unicode.Scalar(byte))), "byte \(byte)")
         }
     }
@@ -180,7 +180,7 @@ import Testing
         let now = 500 + UInt64(nanoseconds)
         self.log.end(&line, record: record, reason: nil, pool: nil, backend: nil, requestBytes: 0, now: now)
         let lines = try await self.lines()
-        let members = try #require(lines.first.flatMap { JSONCheck.members(of: $0) })
+        let members = try #require(lines.first.flatMap { FlatJSONParser.members(of: $0) })
         #expect(members["total_ms"] == .number(milliseconds))
     }
 
@@ -193,9 +193,9 @@ import Testing
         let lines = try await self.lines()
         #expect(lines.count == count)
         let isInOrder = lines.enumerated().allSatisfy { number, line in
-            JSONCheck.members(of: line)?["target"] == .string("/\(number)")
+            FlatJSONParser.members(of: line)?["target"] == .string("/\(number)")
         }
         #expect(isInOrder)
-        #expect(self.counts.now == LogCounts.Losses())
+        #expect(self.counts.now == LogLossCounters.Losses())
     }
 }

@@ -6,9 +6,9 @@ import Testing
 
 @testable import Proxy
 
-@Suite struct WaitingListTests {
+@Suite struct PoolWaitQueueTests {
     private let worker = Sample.worker()
-    private let list = WaitingList()
+    private let list = PoolWaitQueue()
 
     private func handlers(_ count: Int) throws -> [Exchange] {
         let listener = try Sample.listener()

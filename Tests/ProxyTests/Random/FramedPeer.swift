@@ -3,11 +3,11 @@ import TestSupport
 /// An HTTP/2 client or backend that talks to the node.
 ///
 /// It respects the node's flow control windows and grants the largest possible ones.
-final class FramedPeer {
+final class SimulatedHTTP2Peer {
     /// The state of one stream.
     struct Stream {
         /// The received header sections, except those of interim responses.
-        var sections: [Fields] = []
+        var sections: [TestHeaderList] = []
         /// Whether the node has ended it, or reset it.
         var isOver = false
         var wasReset = false
@@ -22,9 +22,9 @@ final class FramedPeer {
     private static let preface = Array("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".utf8)
     private static let largestWindow = Int(Int32.max)
 
-    let wire: Wire
+    let wire: FakeConnection
     private let isServer: Bool
-    private let decoder = FieldDecoder()
+    private let decoder = TestHPACKDecoder()
     private(set) var streams: [Int: Stream] = [:]
     private(set) var faults: [String] = []
     /// Whether the node has sent GOAWAY.
@@ -39,7 +39,7 @@ final class FramedPeer {
     /// Starts by sending SETTINGS.
     ///
     /// `first` holds any bytes already read.
-    init(_ wire: Wire, isServer: Bool, first: [UInt8] = []) {
+    init(_ wire: FakeConnection, isServer: Bool, first: [UInt8] = []) {
         self.wire = wire
         self.isServer = isServer
         self.unread = first
@@ -54,7 +54,7 @@ final class FramedPeer {
     private func send(_ frames: [Frame], after bytes: [UInt8] = []) { self.wire.send(bytes + frames.flatMap(\.bytes)) }
 
     /// Sends a request on a new stream, and returns the stream ID.
-    func ask(_ fields: Fields, body: [UInt8]?) -> Int {
+    func ask(_ fields: TestHeaderList, body: [UInt8]?) -> Int {
         let id = self.next
         self.next += 2
         self.streams[id] = Stream(window: self.streamWindow)
@@ -64,7 +64,7 @@ final class FramedPeer {
     }
 
     /// Sends a header section.
-    func begin(_ fields: Fields, on id: Int, isLast: Bool) {
+    func begin(_ fields: TestHeaderList, on id: Int, isLast: Bool) {
         var rest = fields.block[...]
         var frames: [Frame] = []
         repeat {

@@ -3,21 +3,21 @@ import NIOCore
 import TestSupport
 
 /// A simulated backend connection that responds in whichever HTTP version the node uses.
-final class PlayedBackend {
+final class FuzzBackend {
     /// The pool's port that the node connected to.
     let port: Int
-    let wire: Wire
+    let wire: FakeConnection
     private var text = MessageReader()
-    private var framed: FramedPeer?
+    private var framed: SimulatedHTTP2Peer?
     /// The numbers of the requests received.
     private(set) var seen: Set<String> = []
     private var answeredCount = 0
     private var answeredStreams: Set<Int> = []
     /// The unsent part of the current response.
-    private var rest = OddAnswer(pieces: [])
+    private var rest = RandomResponse(pieces: [])
     private var isWithin = false
 
-    init(_ wire: Wire, port: Int) {
+    init(_ wire: FakeConnection, port: Int) {
         self.wire = wire
         self.port = port
     }
@@ -33,7 +33,7 @@ final class PlayedBackend {
         return self.isWithin || self.answeredCount < self.text.heads.count
     }
 
-    private func unanswered(_ framed: FramedPeer) -> [Int] {
+    private func unanswered(_ framed: SimulatedHTTP2Peer) -> [Int] {
         framed.streams.filter { !$0.value.isOwnOver && !$0.value.wasReset && !self.answeredStreams.contains($0.key) }
             .keys.sorted()
     }
@@ -47,7 +47,7 @@ final class PlayedBackend {
         }
         let bytes = self.wire.takeBytes()
         if self.text.heads.isEmpty, bytes.starts(with: Array("PRI * ".utf8)) {
-            self.framed = FramedPeer(self.wire, isServer: true, first: bytes)
+            self.framed = SimulatedHTTP2Peer(self.wire, isServer: true, first: bytes)
             self.read()
             return
         }
@@ -58,19 +58,19 @@ final class PlayedBackend {
     private func note(_ number: String?) { if let number { self.seen.insert(number) } }
 
     /// Takes a random action, usually responding.
-    func act(_ maker: inout InputMaker) {
+    func act(_ maker: inout FuzzInputGenerator) {
         switch maker.below(40) {
         case 0: self.wire.close()
         case 1: self.wire.finish()
         case 2: self.wire.pause()
         case 3, 4: self.wire.resume()
         case 5: self.wire.fail(IOError(errnoCode: 104, reason: "read"))
-        default: self.answer { OddAnswer.made(to: $0, &maker) }
+        default: self.answer { RandomResponse.made(to: $0, &maker) }
         }
     }
 
     /// Continues the current response or starts the next.
-    func answer(_ make: (String) -> OddAnswer) {
+    func answer(_ make: (String) -> RandomResponse) {
         guard self.isAsked else { return }
         if let framed {
             self.answer(on: framed, make)
@@ -92,7 +92,7 @@ final class PlayedBackend {
     }
 
     /// Sends a response as HTTP/2 frames, sometimes with a reset.
-    private func answer(on framed: FramedPeer, _ make: (String) -> OddAnswer) {
+    private func answer(on framed: SimulatedHTTP2Peer, _ make: (String) -> RandomResponse) {
         guard let id = self.unanswered(framed).first else { return }
         self.answeredStreams.insert(id)
         let method = framed.streams[id]?.sections.first?.first(name: ":method") ?? "GET"
@@ -104,7 +104,7 @@ final class PlayedBackend {
         let text = answer.pieces.joined()
         let head = text.firstRange(of: "\r\n\r\n").map { text[..<$0.lowerBound] } ?? text[...]
         let body = Array(text.dropFirst(head.count + 4).utf8)
-        var fields = Fields([(":status", String(head.dropFirst(9).prefix(3)))])
+        var fields = TestHeaderList([(":status", String(head.dropFirst(9).prefix(3)))])
         for line in head.split(separator: "\r\n").dropFirst() {
             guard let colon = line.firstIndex(of: ":") else { continue }
             let (name, value) = (

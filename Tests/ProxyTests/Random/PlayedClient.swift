@@ -2,12 +2,12 @@ import EventLoops
 import TestSupport
 
 /// A simulated HTTP/1.1 or HTTP/2 client that checks its responses.
-final class PlayedClient {
-    let wire: Wire
+final class FuzzClient {
+    let wire: FakeConnection
     /// The name of the listener that it has connected to.
     let listener: String
     private var text = MessageReader()
-    private let framed: FramedPeer?
+    private let framed: SimulatedHTTP2Peer?
     /// The unsent parts of the current request.
     private var rest: [[UInt8]] = []
     private(set) var hasLeft = false
@@ -15,15 +15,15 @@ final class PlayedClient {
     /// Each stream's request, for failure messages.
     private var asked: [Int: String] = [:]
 
-    init(_ wire: Wire, to listener: String, isFramed: Bool) {
+    init(_ wire: FakeConnection, to listener: String, isFramed: Bool) {
         self.wire = wire
         self.listener = listener
-        self.framed = isFramed ? FramedPeer(wire, isServer: false) : nil
+        self.framed = isFramed ? SimulatedHTTP2Peer(wire, isServer: false) : nil
         self.text.methods = []
     }
 
     /// Sends a request, or a part of it.
-    func ask(_ request: DraftRequest, number: Int, _ maker: inout InputMaker) {
+    func ask(_ request: RandomRequest, number: Int, _ maker: inout FuzzInputGenerator) {
         var request = request
         request.fields.append(("x-number", "\(number)"))
         self.askedCount += 1
@@ -53,7 +53,7 @@ final class PlayedClient {
     /// Whether another request may be sent.
     ///
     /// Some clients pipeline.
-    func mayAsk(_ maker: inout InputMaker) -> Bool {
+    func mayAsk(_ maker: inout FuzzInputGenerator) -> Bool {
         guard !self.hasLeft, !self.wire.isClosed, self.rest.isEmpty, !self.text.isTunnel else { return false }
         guard let framed else { return self.text.wholeCount == self.askedCount || maker.chance(20) }
         return !framed.isGoingAway

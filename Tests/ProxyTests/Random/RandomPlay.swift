@@ -12,9 +12,9 @@ import TestSupport
 ///
 /// Invariants: each request gets one well-formed response or its connection closes, nothing leaks, and only configured
 /// pools receive mirrored requests.
-struct RandomPlay {
+struct ProxyFuzzer {
     /// The outcome counts of a run.
-    struct Tally {
+    struct Counters {
         /// Requests that clients have sent, and those that a backend has seen.
         var (asked, reached) = (0, 0)
         /// Local error responses, by reason.
@@ -30,16 +30,16 @@ struct RandomPlay {
         }
     }
 
-    private let stage: Stage
+    private let stage: ProxyHarness
     private let configurations: [Configuration]
-    private var clients: [PlayedClient] = []
-    private var backends: [PlayedBackend] = []
-    private var reload: StageReload?
+    private var clients: [FuzzClient] = []
+    private var backends: [FuzzBackend] = []
+    private var reload: HarnessReload?
     /// Every pool that has existed, since requests may still be in flight on replaced ones.
-    private var pools: [PoolShared] = []
+    private var pools: [SharedPool] = []
     /// The pools that any configuration mirrors to.
     private let mirrors: Set<String>
-    private(set) var tally = Tally()
+    private(set) var tally = Counters()
     private(set) var faults: [String] = []
 
     init(_ configurations: [Configuration]) throws {
@@ -50,7 +50,7 @@ struct RandomPlay {
                 configuration.listeners.flatMap(\.routes).compactMap(\.mirror).map { configuration.pools[$0.pool].name }
             }
         )
-        self.stage = try Stage(configurations[0])
+        self.stage = try ProxyHarness(configurations[0])
         self.notePools()
     }
 
@@ -77,7 +77,7 @@ struct RandomPlay {
     }
 
     /// Runs the given number of steps, then lets everything finish.
-    mutating func run(steps: Int, _ maker: inout InputMaker) throws {
+    mutating func run(steps: Int, _ maker: inout FuzzInputGenerator) throws {
         for _ in 0..<steps where self.faults.isEmpty {
             try self.step(&maker)
             self.look()
@@ -89,7 +89,7 @@ struct RandomPlay {
 
     // MARK: Steps
 
-    private mutating func step(_ maker: inout InputMaker) throws {
+    private mutating func step(_ maker: inout FuzzInputGenerator) throws {
         switch maker.below(40) {
         case 0..<2: try self.connect(&maker)
         case 2..<16: self.clientActs(&maker)
@@ -111,14 +111,14 @@ struct RandomPlay {
         self.stage.settle()
     }
 
-    private mutating func connect(_ maker: inout InputMaker) throws {
+    private mutating func connect(_ maker: inout FuzzInputGenerator) throws {
         let listener = maker.below(self.stage.worker.listeners.count)
         let settings = self.stage.worker.listeners[listener].settings
         let isFramed = settings.speaksHTTP2 && maker.chance(30)
-        self.clients.append(PlayedClient(try self.stage.client(to: listener), to: settings.name, isFramed: isFramed))
+        self.clients.append(FuzzClient(try self.stage.client(to: listener), to: settings.name, isFramed: isFramed))
     }
 
-    private mutating func clientActs(_ maker: inout InputMaker) {
+    private mutating func clientActs(_ maker: inout FuzzInputGenerator) {
         guard let client = self.clients.isEmpty ? nil : maker.element(self.clients) else { return }
         switch maker.below(40) {
         case 0: client.wire.pause()
@@ -130,18 +130,18 @@ struct RandomPlay {
             let present = self.stage.server.state.withLockedValue { $0.configuration }
             let configuration = maker.chance(90) ? present : maker.element(self.configurations)
             guard let listener = configuration.listeners.first(where: { $0.name == client.listener }) else { return }
-            client.ask(DraftRequest(for: listener, &maker), number: self.tally.asked, &maker)
+            client.ask(RandomRequest(for: listener, &maker), number: self.tally.asked, &maker)
             self.tally.asked += 1
         }
     }
 
     private mutating func accept() throws {
         guard let port = self.stage.connector.openings.first?.port, let wire = try self.stage.accept() else { return }
-        self.backends.append(PlayedBackend(wire, port: port))
+        self.backends.append(FuzzBackend(wire, port: port))
     }
 
     /// Starts or advances a reload, sometimes running it to completion.
-    private mutating func proceed(_ maker: inout InputMaker) {
+    private mutating func proceed(_ maker: inout FuzzInputGenerator) {
         let reload = self.reload ?? self.stage.beginReload(maker.element(self.configurations))
         self.reload = reload
         let isWhole = maker.chance(70)
@@ -199,7 +199,7 @@ struct RandomPlay {
             self.look()
             for backend in self.backends where !backend.wire.isClosed {
                 backend.wire.resume()
-                while backend.isAsked { backend.answer(OddAnswer.plain) }
+                while backend.isAsked { backend.answer(RandomResponse.plain) }
             }
             self.stage.pass(.seconds(1), step: .milliseconds(100))
             self.look()
@@ -236,7 +236,7 @@ struct RandomPlay {
             self.faults.append("\(pool.metrics.mirrors) copies to \(pool.settings.name), which no route mirrors to")
         }
         self.tally.reached = self.backends.reduce(into: Set<String>()) { $0.formUnion($1.seen) }.count
-        for reason in AnswerReason.allCases {
+        for reason in LocalResponseReason.allCases {
             let place = Int(reason.rawValue)
             let count =
                 worker.pools.flatMap(\.metrics.reasons.all).reduce(0) { $1.number == place ? $0 + $1.count : $0 }

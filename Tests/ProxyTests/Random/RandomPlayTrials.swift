@@ -6,7 +6,7 @@ import Testing
 @testable import Routing
 
 /// Fuzzes nodes with random configurations built from all keys that the parser knows.
-@Suite struct RandomPlayTrials {
+@Suite struct ProxyFuzzTests {
     /// Keys that do not affect exchanges, or that need sockets, name servers or certificates.
     private static let others: Set<String> = [
         "include", "certificates", "cluster", "traces", "listeners.protocol", "listeners.tls", "listeners.socket",
@@ -17,21 +17,21 @@ import Testing
     ]
 
     /// Configurations shared by runs with nearby seeds, since generating them is slower than running them.
-    private struct Shelf {
+    private struct ConfigurationCache {
         /// The number of consecutive seeds that share configurations.
         static let neighbours: UInt64 = 24
         private static let count: UInt64 = 12
         /// The first configuration's number, chosen so that the default run has a regex with unmatched capture groups.
         private static let first: UInt64 = 6
 
-        let host: DraftHost
+        let host: FuzzEnvironment
         private var group: UInt64?
         private var configurations: [Configuration] = []
 
-        init(_ host: DraftHost) { self.host = host }
+        init(_ host: FuzzEnvironment) { self.host = host }
 
         /// Returns some of the configurations for a seed.
-        mutating func configurations(for seed: UInt64, _ maker: inout InputMaker) throws -> [Configuration] {
+        mutating func configurations(for seed: UInt64, _ maker: inout FuzzInputGenerator) throws -> [Configuration] {
             let group = seed / Self.neighbours
             if self.group != group {
                 self.configurations = try (0..<Self.count).map { try self.make(Self.first + group * Self.count + $0) }
@@ -41,21 +41,21 @@ import Testing
         }
 
         private func make(_ number: UInt64) throws -> Configuration {
-            var maker = InputMaker(seed: number)
-            var drafts = DraftMaker(host: self.host, checkRegex: RegularExpression.validate)
+            var maker = FuzzInputGenerator(seed: number)
+            var drafts = RandomConfigurationGenerator(host: self.host, checkRegex: RegularExpression.validate)
             let pools = ["a", "b", "c", "d"].shuffled(using: &maker).prefix(2 + maker.below(3))
             return try drafts.make(pools: Array(pools), &maker).configuration
         }
     }
 
     @Test func requestsOfRandomConfigurationsComeToAnEnd() async throws {
-        let directory = try TemporaryFolder()
-        var host = try DraftHost(backends: (1...5).map { "192.0.2.9:\($0)" }, folder: directory.path)
+        let directory = try TemporaryDirectory()
+        var host = try FuzzEnvironment(backends: (1...5).map { "192.0.2.9:\($0)" }, folder: directory.path)
         host.without = Self.others
-        var shelf = Shelf(host)
-        var all = RandomPlay.Tally()
-        try await tryInputs(Shelf.neighbours) { maker in
-            var play = try RandomPlay(try shelf.configurations(for: maker.seed, &maker))
+        var shelf = ConfigurationCache(host)
+        var all = ProxyFuzzer.Counters()
+        try await tryInputs(ConfigurationCache.neighbours) { maker in
+            var play = try ProxyFuzzer(try shelf.configurations(for: maker.seed, &maker))
             try play.run(steps: 300, &maker)
             try #require(play.faults == [])
             all.add(play.tally)

@@ -18,7 +18,7 @@ import Testing
     /// The rows of all tables under a heading.
     private static func rows(under heading: String) throws -> [Row] {
         let root = #filePath.split(separator: "/").dropLast(4).joined(separator: "/")
-        let page = try #require(TemporaryFolder.content(of: "/\(root)/docs/errors.md"))
+        let page = try #require(TemporaryDirectory.content(of: "/\(root)/docs/errors.md"))
         let sections = String(decoding: page, as: UTF8.self).split(separator: "\n## ")
         let section = try #require(sections.first { $0.hasPrefix("\(heading)\n") })
         return section.split(separator: "\n").filter { $0.hasPrefix("| `") }.map { line in
@@ -39,7 +39,7 @@ import Testing
         let causes = ["client", "configuration", "backends", "node"]
         let rows = try causes.flatMap { try Self.rows(under: "Caused by the \($0)") }
         let told = rows.map { row in "\(row.names.joined()) \(row.cells[1])" }
-        let known = AnswerReason.allCases.map { reason in
+        let known = LocalResponseReason.allCases.map { reason in
             "\(reason.name) \(reason.status == 0 ? "–" : "\(reason.status)")"
         }
         #expect(told.sorted() == known.sorted())
@@ -52,7 +52,7 @@ import Testing
 
     @Test("lists each UDP session end reason and drop reason") func datagrams() throws {
         try Self.expect(
-            SessionEnd.allCases.map { "\($0.name)" } + DatagramLoss.allCases.map { "\($0.name)" },
+            UDPSessionEndReason.allCases.map { "\($0.name)" } + DatagramDropReason.allCases.map { "\($0.name)" },
             under: "UDP"
         )
     }
@@ -63,6 +63,6 @@ import Testing
 
     @Test("lists each packet error") func packets() throws {
         let others = ["failed", "timeout", "refused"]
-        try Self.expect(PacketFault.allCases.map(\.name) + others, under: "Traffic between nodes")
+        try Self.expect(PacketDropReason.allCases.map(\.name) + others, under: "Traffic between nodes")
     }
 }

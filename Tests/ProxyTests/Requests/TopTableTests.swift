@@ -4,26 +4,26 @@ import Testing
 
 @testable import Proxy
 
-@Suite struct TopTableTests {
+@Suite struct HeavyHitterTableTests {
     @Test("counts merged across tables and nodes are never too high, and too low only within the error bound")
     func error() throws {
         var random = FastGenerator(seed: 1)
-        var (truth, cluster) = ([String: Int](), TopMinutes())
+        var (truth, cluster) = ([String: Int](), TopTrafficHistory())
         for _ in 0..<3 {
-            var table = TopTable()
-            var node = TopMinutes()
+            var table = HeavyHitterTable()
+            var node = TopTrafficHistory()
             for minute: UInt64 in [7, 7, 8] {
                 for _ in 0..<20_000 {
                     // One request in ten is for one of five paths; the rest are nearly all distinct.
                     let number = random.next() % 10 == 0 ? random.next() % 5 : 5 + random.next() % 1_000_000
                     truth["/\(number)", default: 0] += 1
-                    Array("/\(number)".utf8).withUnsafeBytes { table.count(Mixing.mix(number), text: $0) }
+                    Array("/\(number)".utf8).withUnsafeBytes { table.count(HashMixer.mix(number), text: $0) }
                 }
                 var traffic = TopTraffic()
                 traffic.paths = table.take { String(decoding: $0, as: UTF8.self) }
                 node.add(traffic, minute: minute)
             }
-            cluster.add(try #require(Packer.value(TopMinutes.self, in: Packer.bytes(node.keeping(100)))))
+            cluster.add(try #require(Packer.value(TopTrafficHistory.self, in: Packer.bytes(node.keeping(100)))))
         }
         let top = cluster.minutes.reduce(into: TopCounts()) { $0.add($1.paths) }
         #expect(truth.allSatisfy { (0...top.error).contains($0.value - top.counts[$0.key, default: 0]) })
@@ -33,7 +33,7 @@ import Testing
 
     @Test("counts older than five minutes expire")
     func forgetting() {
-        var (minutes, traffic) = (TopMinutes(), TopTraffic())
+        var (minutes, traffic) = (TopTrafficHistory(), TopTraffic())
         traffic.clients.counts = ["192.0.2.1": 1]
         minutes.add(traffic, minute: 100)
         minutes.add(TopTraffic(), minute: 104)

@@ -5,21 +5,21 @@ import Testing
 
 /// When a TCP stream delays the backend handshake's final ACK until the client's first bytes.
 @Suite struct FirstBytesTests {
-    private static func stage(_ poolKeys: String = "") throws -> Stage {
+    private static func stage(_ poolKeys: String = "") throws -> ProxyHarness {
         let yaml = """
             listeners: {db: {address: "127.0.0.1:0", protocol: tcp, pool: main, timeouts: {idle: 4s}}}
             pools: {main: {backends: ["192.0.2.9:1"]\(poolKeys)}}
             """
-        return try Stage(Configuration.load(yaml: yaml, file: "test.yaml") { _ in nil })
+        return try ProxyHarness(Configuration.load(yaml: yaml, file: "test.yaml") { _ in nil })
     }
 
     /// Opens a stream whose client has not sent anything yet.
-    private static func stream(on stage: Stage) throws -> (client: Wire, backend: Wire) {
+    private static func stream(on stage: ProxyHarness) throws -> (client: FakeConnection, backend: FakeConnection) {
         (try stage.client(), try #require(try stage.accept()))
     }
 
     /// Runs a stream on which the client speaks first.
-    private static func ask(on stage: Stage) throws {
+    private static func ask(on stage: ProxyHarness) throws {
         let (client, backend) = try self.stream(on: stage)
         client.send("question")
         stage.settle()

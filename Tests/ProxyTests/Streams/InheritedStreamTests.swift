@@ -65,7 +65,7 @@ import Testing
         let heard = self.group.next().makePromise(of: String.self)
         ClientBootstrap(group: self.group)
             .channelInitializer { channel in
-                channel.eventLoop.makeCompletedFuture { try channel.pipeline.syncOperations.addHandler(Ear(heard)) }
+                channel.eventLoop.makeCompletedFuture { try channel.pipeline.syncOperations.addHandler(TextCollector(heard)) }
             }
             .connect(to: address)
             .whenFailure { heard.fail($0) }
@@ -85,7 +85,7 @@ private final class Greeter: ChannelInboundHandler, Sendable {
 }
 
 /// Reports all received text when the connection closes.
-private final class Ear: ChannelInboundHandler {
+private final class TextCollector: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
 
     private let heard: EventLoopPromise<String>

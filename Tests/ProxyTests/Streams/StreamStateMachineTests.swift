@@ -2,10 +2,10 @@ import Testing
 
 @testable import Proxy
 
-@Suite struct StreamStateMachineTests {
+@Suite struct TCPStreamStateMachineTests {
     /// Returns a stream with a connected backend.
-    private func open() -> StreamStateMachine {
-        var machine = StreamStateMachine()
+    private func open() -> TCPStreamStateMachine {
+        var machine = TCPStreamStateMachine()
         machine.arrived()
         machine.connecting()
         #expect(machine.connected() == .none)
@@ -14,7 +14,7 @@ import Testing
     }
 
     @Test func each_side_ends_its_sending_on_its_own() {
-        for first in [StreamStateMachine.Side.client, .backend] {
+        for first in [TCPStreamStateMachine.Side.client, .backend] {
             var machine = self.open()
             machine.passed()
             #expect(machine.ended(first, isEarly: true) == .finish(first.other))
@@ -27,7 +27,7 @@ import Testing
     }
 
     @Test func a_break_is_passed_on() {
-        for side in [StreamStateMachine.Side.client, .backend] {
+        for side in [TCPStreamStateMachine.Side.client, .backend] {
             var machine = self.open()
             machine.passed()
             #expect(machine.closed(side, isBroken: true, isEarly: true) == .reset(side.other))
@@ -52,7 +52,7 @@ import Testing
     }
 
     @Test func a_client_that_has_ended_before_its_backend_is_there_is_told_to_it() {
-        var machine = StreamStateMachine()
+        var machine = TCPStreamStateMachine()
         machine.arrived()
         #expect(machine.ended(.client, isEarly: false) == .none)
         machine.connecting()
@@ -62,23 +62,23 @@ import Testing
     }
 
     @Test func a_backend_that_is_not_reached_gives_way_to_others_a_few_times() {
-        var machine = StreamStateMachine()
+        var machine = TCPStreamStateMachine()
         machine.arrived()
-        for attempt in 1...StreamStateMachine.attemptsMax {
+        for attempt in 1...TCPStreamStateMachine.attemptsMax {
             machine.connecting()
             #expect(machine.closed(.backend, isBroken: true, isEarly: false) == .retry)
-            #expect(machine.mayTryAgain == (attempt < StreamStateMachine.attemptsMax))
+            #expect(machine.mayTryAgain == (attempt < TCPStreamStateMachine.attemptsMax))
         }
     }
 
     @Test func a_backend_that_ends_at_once_and_says_nothing_gives_way_too() {
         for isClosed in [false, true] {
-            func end(_ machine: inout StreamStateMachine, isEarly: Bool) -> StreamStateMachine.Action {
+            func end(_ machine: inout TCPStreamStateMachine, isEarly: Bool) -> TCPStreamStateMachine.Action {
                 isClosed
                     ? machine.closed(.backend, isBroken: true, isEarly: isEarly)
                     : machine.ended(.backend, isEarly: isEarly)
             }
-            let given: StreamStateMachine.Action = isClosed ? .reset(.client) : .finish(.client)
+            let given: TCPStreamStateMachine.Action = isClosed ? .reset(.client) : .finish(.client)
             var early = self.open()
             #expect(end(&early, isEarly: true) == .retry)
             #expect(early.phase == .seeking)
@@ -91,7 +91,7 @@ import Testing
     }
 
     @Test func a_client_that_goes_before_it_is_served_ends_the_attempt() {
-        var machine = StreamStateMachine()
+        var machine = TCPStreamStateMachine()
         machine.arrived()
         machine.connecting()
         #expect(machine.closed(.client, isBroken: false, isEarly: false) == .reset(.backend))

@@ -13,7 +13,7 @@ import Testing
     private func certificate(_ name: String) throws -> IssuedCertificate {
         let key = try #require(SigningKey.make())
         let names = name.split(separator: " ").map { CertificateName.host(String($0)) }
-        let pem = try #require(OwnCertificate.pem(names: names, key: key, validity: 1_800_000_000...1_900_000_000))
+        let pem = try #require(SelfSignedCertificate.pem(names: names, key: key, validity: 1_800_000_000...1_900_000_000))
         return try #require(IssuedCertificate(name: name, chain: pem, key: key, account: "a"))
     }
 
@@ -38,7 +38,7 @@ import Testing
         let before = tls.snapshot.context
         try tls.load()
         #expect(tls.snapshot.context === before, "sessions of clients stay valid")
-        var published = CertificateMachine.Published()
+        var published = CertificateStateMachine.Published()
         published.certificates["b.test"] = try self.certificate("b.test")
         #expect(!tls.isBehind)
         #expect(issued.replace(published) == [])
@@ -56,7 +56,7 @@ import Testing
         let issued = IssuedCertificates()
         let tls = try self.tls(["a.test b.test c.test"], issued)
         #expect(tls.automaticNames == ["a.test b.test c.test"])
-        var published = CertificateMachine.Published()
+        var published = CertificateStateMachine.Published()
         published.certificates["a.test b.test"] = try self.certificate("a.test b.test")
         _ = issued.replace(published)
         try tls.load()
@@ -72,7 +72,7 @@ import Testing
         let good = try self.certificate("a.test")
         var bad = good
         bad.key = try self.certificate("a.test").key
-        var published = CertificateMachine.Published()
+        var published = CertificateStateMachine.Published()
         published.certificates["a.test"] = good
         _ = issued.replace(published)
         published.certificates["a.test"] = bad
@@ -82,7 +82,7 @@ import Testing
 
     @Test func an_authority_that_comes_by_TLS_sees_the_proof_and_nothing_else() throws {
         let issued = IssuedCertificates()
-        var published = CertificateMachine.Published()
+        var published = CertificateStateMachine.Published()
         published.answers["tls-alpn-01 a.test"] = "token.print"
         _ = issued.replace(published)
         let proof = try #require(try self.certificate(shownBy: issued, name: "a.test", protocol: "acme-tls/1"))
@@ -93,7 +93,7 @@ import Testing
         #expect(text.contains(wanted))
         let usual = try self.certificate(shownBy: issued, name: "a.test", protocol: "http/1.1")
         #expect(usual != nil && usual != proof)
-        _ = issued.replace(CertificateMachine.Published())
+        _ = issued.replace(CertificateStateMachine.Published())
         #expect(!issued.awaitsProofs && issued.proof(of: "a.test") == nil)
     }
 
@@ -130,7 +130,7 @@ import Testing
         return try handler.peerCertificate?.toDERBytes()
     }
 
-    private func responder(_ issued: IssuedCertificates, path: Route.Path? = nil) throws -> ChallengeResponder {
+    private func responder(_ issued: IssuedCertificates, path: Route.Path? = nil) throws -> HTTPChallengeResponder {
         var listener = Listener(
             name: "plain",
             address: .ip("127.0.0.1", port: 80),
@@ -138,14 +138,14 @@ import Testing
             limits: .defaults,
             timeouts: .defaults
         )
-        let isRouted = listener.routes.contains(where: ChallengeResponder.isNamed(by:))
-        let unused = ChallengeResponder(issued, listener: listener, isRouted: isRouted)
+        let isRouted = listener.routes.contains(where: HTTPChallengeResponder.isNamed(by:))
+        let unused = HTTPChallengeResponder(issued, listener: listener, isRouted: isRouted)
         #expect(unused == nil, "nothing is looked at where none are ordered")
         listener.answersAuthorities = true
-        return try #require(ChallengeResponder(issued, listener: listener, isRouted: isRouted))
+        return try #require(HTTPChallengeResponder(issued, listener: listener, isRouted: isRouted))
     }
 
-    private func answer(_ responder: ChallengeResponder, _ path: String) -> String? {
+    private func answer(_ responder: HTTPChallengeResponder, _ path: String) -> String? {
         Array(path.utf8).withUnsafeBytes { responder.answer(to: $0) }.map { String(decoding: $0.body, as: UTF8.self) }
     }
 
@@ -155,7 +155,7 @@ import Testing
         let (expected, other) = ("0123456789abcdef", "another-token_0123")
         let open = try self.responder(issued)
         #expect(self.answer(open, path + expected) == nil)
-        var published = CertificateMachine.Published()
+        var published = CertificateStateMachine.Published()
         published.answers[expected] = "an answer"
         published.thumbprint = "print"
         _ = issued.replace(published)

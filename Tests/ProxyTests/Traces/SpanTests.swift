@@ -16,17 +16,17 @@ import Tracing
     }
 
     /// Creates a node with these listener keys and `traces` settings.
-    private func stage(_ listener: String = "pool: main", sample: String = "100%", pool: String = "") throws -> Stage {
+    private func stage(_ listener: String = "pool: main", sample: String = "100%", pool: String = "") throws -> ProxyHarness {
         let yaml = """
             listeners: {web: {address: "127.0.0.1:0", \(listener)}}
             pools: {main: {backends: ["192.0.2.9:1", "192.0.2.9:2"]\(pool)}}
             traces: {to: "http://192.0.2.1", sample: \(sample)}
             """
-        return try Stage(try Configuration.load(yaml: yaml, file: "test.yaml") { _ in nil })
+        return try ProxyHarness(try Configuration.load(yaml: yaml, file: "test.yaml") { _ in nil })
     }
 
     /// Runs an exchange and returns the head that the backend received.
-    private func forwarded(_ request: String, by stage: Stage, answer: String = Self.ok) throws -> String {
+    private func forwarded(_ request: String, by stage: ProxyHarness, answer: String = Self.ok) throws -> String {
         let client = try stage.client()
         client.send(request)
         stage.settle()
@@ -43,7 +43,7 @@ import Tracing
         return lines[0].dropFirst("traceparent: ".count).split(separator: "-").map(String.init)
     }
 
-    private func spans(of stage: Stage) -> (count: Int, text: String) {
+    private func spans(of stage: ProxyHarness) -> (count: Int, text: String) {
         let batch = stage.worker.spans.takeAll()
         return (batch.count, String(decoding: batch.bytes, as: UTF8.self))
     }

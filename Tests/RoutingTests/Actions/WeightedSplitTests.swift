@@ -7,7 +7,7 @@ import Testing
 
 @Suite struct WeightedSplitTests {
     private func split(_ weights: [Int]) -> WeightedSplit {
-        WeightedSplit(weights.enumerated().map { Route.Share(pool: $0.offset, weight: $0.element) }, key: nil)
+        WeightedSplit(weights.enumerated().map { Route.WeightedTarget(pool: $0.offset, weight: $0.element) }, key: nil)
     }
 
     @Test(arguments: [[95, 5], [1], [0, 1], [1, 0], [3, 0, 2, 0, 5], [1_000_000, 1]])

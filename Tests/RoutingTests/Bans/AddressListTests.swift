@@ -3,8 +3,8 @@ import Testing
 
 @testable import Routing
 
-@Suite struct AddressListTests {
-    private func listed(_ list: AddressList) -> [Bool] {
+@Suite struct IPBlocklistTests {
+    private func listed(_ list: IPBlocklist) -> [Bool] {
         ["192.0.2.7", "198.51.100.255", "198.51.101.0", "203.0.113.1"].map { IPAddress($0).map(list.contains) == true }
     }
 
@@ -22,7 +22,7 @@ import Testing
         ]
     )
     func formats(text: String) throws {
-        let list = AddressList()
+        let list = IPBlocklist()
         try list.read(Array(text.utf8))
         #expect(listed(list) == [true, true, false, false])
     }
@@ -32,15 +32,15 @@ import Testing
         arguments: ["<html>\nToo many requests\n</html>", #"{"message":"access forbidden"}"#]
     )
     func errors(text: String) throws {
-        let list = AddressList()
+        let list = IPBlocklist()
         try list.read(Array("192.0.2.7".utf8))
-        #expect(throws: AddressList.Fault.self) { try list.read(Array(text.utf8)) }
+        #expect(throws: IPBlocklist.LoadError.self) { try list.read(Array(text.utf8)) }
         #expect(listed(list) == [true, false, false, false])
     }
 
     @Test("a list may be empty", arguments: ["", "null\n", "[]", "# nobody", #"{"deleted":null,"new":null}"#])
     func empty(text: String) throws {
-        let list = AddressList()
+        let list = IPBlocklist()
         try list.read(Array("192.0.2.7".utf8))
         try list.read(Array(text.utf8))
         #expect(!listed(list).contains(true))

@@ -6,17 +6,17 @@ import Testing
 @testable import ApusConfiguration
 @testable import Routing
 
-@Suite struct BanBookTests {
+@Suite struct BanTableTests {
     /// A node with a rule that bans for a minute after three rejections within ten seconds.
     private struct Member {
-        let book = BanBook(node: "a")
-        let rule: CountingRule
+        let book = BanTable(node: "a")
+        let rule: CompiledBanRule
 
         init() {
             var rule = BanRule()
             (rule.offenses, rule.count, rule.window) = ([.refusals], 3, .seconds(10))
             (rule.duration, rule.longest) = (.seconds(60), .seconds(200))
-            self.rule = CountingRule(
+            self.rule = CompiledBanRule(
                 rule,
                 owner: "web 0",
                 exempt: AddressSet([IPNetwork(IPAddress(v4: 9), prefix: 32)]),
@@ -26,7 +26,7 @@ import Testing
 
         func refuse(_ client: String, status: Int = 429, isOwn: Bool = true, at seconds: UInt64...) {
             for second in seconds {
-                let outcome = Suspect.Outcome(status: status, isOwn: isOwn, hasFailedToSignIn: false)
+                let outcome = BanCandidate.Outcome(status: status, isOwn: isOwn, hasFailedToSignIn: false)
                 rule.suspect(at: IPAddress(client))?.judge(outcome, now: second * 1_000)
             }
         }
@@ -82,7 +82,7 @@ import Testing
 
     @Test("a network ban takes precedence over a limit on an address in it")
     func networks() throws {
-        let book = BanBook(node: "a")
+        let book = BanTable(node: "a")
         for (text, limit) in [
             ("192.0.2.0/24", 0), ("192.0.2.7", 5), ("198.51.100.0/25", 9), ("2001:db8::/32", 0), ("2001:db9::1/128", 0),
         ] {
@@ -100,7 +100,7 @@ import Testing
 
     @Test("a flood of clients uses bounded memory and does not evict a frequent offender")
     func flood() {
-        var (counts, one) = (OffenseCounts(), Offenses())
+        var (counts, one) = (OffenseCounts(), OffenseReport())
         let rule = Member().rule
         (one.count, one.window) = (2, 10_000)
         _ = counts.add(one, by: rule, since: 0, now: 1)

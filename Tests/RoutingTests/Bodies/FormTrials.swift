@@ -3,7 +3,7 @@ import Testing
 
 @testable import Routing
 
-@Suite struct FormTrials {
+@Suite struct FormFuzzTests {
     private static let pieces = [
         "a", "b", "=", "&", "+", "%", "%61", "%3D", "%26", "%2", "%zz", "%C3%A4", "é", ";", " ", "a=", "&a=1&",
     ]
@@ -35,20 +35,20 @@ import Testing
 
     @Test func a_form_has_what_its_parts_have() async throws {
         let names = ["a", "b", "ab", "a b", "ä"]
-        let table = ByteTable(Dictionary(uniqueKeysWithValues: names.enumerated().map { (Array($1.utf8), $0) }))
+        let table = ByteStringTable(Dictionary(uniqueKeysWithValues: names.enumerated().map { (Array($1.utf8), $0) }))
         try await tryInputs(2_000) { maker in
             let text = maker.text(of: Self.pieces, below: 14)
-            var expected = [FormScanner.Finding](repeating: .missing, count: names.count)
+            var expected = [FormScanner.LookupResult](repeating: .missing, count: names.count)
             for (name, value) in Self.pairs(text) {
                 guard let name = Self.decoded(name) else {
                     expected = expected.map { _ in .unclear }
                     break
                 }
                 guard let place = names.firstIndex(where: { $0.utf8.elementsEqual(name) }) else { continue }
-                let found = Self.decoded(value).map(FormScanner.Finding.found) ?? .unclear
+                let found = Self.decoded(value).map(FormScanner.LookupResult.found) ?? .unclear
                 expected[place] = expected[place] == .missing ? found : .unclear
             }
-            let found = withBytes(text) { FormScanner.values(of: table, in: $0, within: ScanBudget()) }
+            let found = withBytes(text) { FormScanner.values(of: table, in: $0, within: MatchBudget()) }
             try #require(found == expected, "\(text)")
         }
     }
@@ -59,7 +59,7 @@ import Testing
             let found = withBytes(text) { bytes in
                 var (pairs, found) = (QueryPairs(bytes), [[[UInt8]]]())
                 while let pair = pairs.next() {
-                    found.append([Array(pair.name), Array(pair.value), QueryText.withDecoded(pair.value) { Array($0) }])
+                    found.append([Array(pair.name), Array(pair.value), QueryEncoding.withDecoded(pair.value) { Array($0) }])
                 }
                 return found
             }

@@ -16,10 +16,10 @@ import Testing
     private func find(
         _ pointers: [[String]: Int],
         in text: String,
-        within budget: ScanBudget = ScanBudget()
+        within budget: MatchBudget = MatchBudget()
     ) -> [String] {
         withBytes(text) { bytes in
-            JSONScanner.values(at: PointerTree(pointers), in: bytes, within: budget).map { finding in
+            JSONScanner.values(at: JSONPointerTree(pointers), in: bytes, within: budget).map { finding in
                 switch finding {
                 case .missing: "missing"
                 case .unclear: "unclear"
@@ -37,7 +37,7 @@ import Testing
     }
 
     /// A random document with occasional duplicate keys.
-    private static func document(_ maker: inout InputMaker, depth: Int = 0) -> String {
+    private static func document(_ maker: inout FuzzInputGenerator, depth: Int = 0) -> String {
         let values = (0..<maker.below(4)).map { _ in depth > 3 ? "7" : self.document(&maker, depth: depth + 1) }
         switch maker.below(4) {
         case 0: return "[\(values.joined(separator: ","))]"
@@ -57,7 +57,7 @@ import Testing
             var text = Self.document(&maker)
             if maker.chance(50) { text = maker.mutated(text, changes: 2, pieces: signs) }
             let found = self.find(numbers, in: text)
-            let whole = PlainJSON(Array(text.utf8))
+            let whole = ReferenceJSON(Array(text.utf8))
             for (number, pointer) in pointers.enumerated() {
                 try #require(
                     found[number] == whole?.find(pointer[...]) ?? "unclear",
@@ -73,8 +73,8 @@ import Testing
     @Test func a_document_is_unclear_once_the_budget_is_spent() {
         let text = "[\(String(repeating: "1,", count: 3_000))1]"
         #expect(self.find([["0"]: 0], in: text) == ["1"])
-        let budget = ScanBudget()
-        budget.renew(used: ScanBudget.timeMax + 1)
+        let budget = MatchBudget()
+        budget.renew(used: MatchBudget.timeMax + 1)
         #expect(self.find([["0"]: 0], in: text, within: budget) == ["unclear"])
     }
 
@@ -140,8 +140,8 @@ import Testing
 }
 
 @Suite struct FormScannerTests {
-    private func find(_ name: String, in text: String) -> FormScanner.Finding {
-        withBytes(text) { FormScanner.values(of: ByteTable([Array(name.utf8): 0]), in: $0, within: ScanBudget())[0] }
+    private func find(_ name: String, in text: String) -> FormScanner.LookupResult {
+        withBytes(text) { FormScanner.values(of: ByteStringTable([Array(name.utf8): 0]), in: $0, within: MatchBudget())[0] }
     }
 
     @Test(arguments: [
@@ -153,8 +153,8 @@ import Testing
     }
 
     @Test func several_fields_are_found_at_once() {
-        let names = ByteTable([Array("a".utf8): 0, Array("b".utf8): 1, Array("c".utf8): 2, Array("d".utf8): 3])
-        let found = withBytes("b=1&a=x&%61=y&c=%") { FormScanner.values(of: names, in: $0, within: ScanBudget()) }
+        let names = ByteStringTable([Array("a".utf8): 0, Array("b".utf8): 1, Array("c".utf8): 2, Array("d".utf8): 3])
+        let found = withBytes("b=1&a=x&%61=y&c=%") { FormScanner.values(of: names, in: $0, within: MatchBudget()) }
         #expect(found == [.unclear, .found(Array("1".utf8)), .unclear, .missing])
     }
 

@@ -1,7 +1,7 @@
 /// A simple reference JSON parser (RFC 8259) that builds the whole document.
-indirect enum PlainJSON {
-    case object([(name: [UInt8], value: PlainJSON)])
-    case array([PlainJSON])
+indirect enum ReferenceJSON {
+    case object([(name: [UInt8], value: ReferenceJSON)])
+    case array([ReferenceJSON])
     case string([UInt8])
     case literal([UInt8])
 
@@ -48,7 +48,7 @@ indirect enum PlainJSON {
         return true
     }
 
-    private static func value(_ rest: inout ArraySlice<UInt8>) throws -> PlainJSON {
+    private static func value(_ rest: inout ArraySlice<UInt8>) throws -> ReferenceJSON {
         self.skipSpace(&rest)
         if self.take("{", &rest) {
             return .object(

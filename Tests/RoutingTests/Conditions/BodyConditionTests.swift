@@ -7,22 +7,22 @@ import Testing
 
 @Suite struct BodyConditionTests {
     private func verdict(
-        _ place: Route.Body.Place,
+        _ place: Route.Body.Selector,
         _ test: Route.Body.Test,
         limit: Int = 100,
         fields: [String] = ["Content-Length: 50"],
         body: String?
-    ) throws -> BodyCondition.Verdict {
-        var book = PlaceBook()
+    ) throws -> BodyCondition.MatchResult {
+        var book = RequestAttributeRegistry()
         let condition = try BodyCondition(Route.Body(place: place, test: test, limit: limit), &book)
-        let places = RequestPlaces(book)
+        let places = RequestAttributeIndex(book)
         let verdict = Sample.withRequest(line: "POST / HTTP/1.1", fields: fields) { parser, raw in
-            func verdict(_ body: RequestBodyView) -> BodyCondition.Verdict {
-                let request = RoutedRequest(
+            func verdict(_ body: RequestBodyView) -> BodyCondition.MatchResult {
+                let request = RouteMatchContext(
                     RequestView(parser, raw),
                     path: parser.request.path.slice(of: raw),
                     body: body,
-                    budget: ScanBudget(),
+                    budget: MatchBudget(),
                     places: places
                 )
                 return condition.verdict(request)
@@ -75,7 +75,7 @@ import Testing
     }
 
     @Test func a_form_has_to_be_said_to_be_one() throws {
-        func form(_ type: String?, _ body: String?) throws -> BodyCondition.Verdict {
+        func form(_ type: String?, _ body: String?) throws -> BodyCondition.MatchResult {
             let fields = ["Content-Length: 3"] + (type.map { ["Content-Type: \($0)"] } ?? [])
             return try self.verdict(.form(name: "a"), .text("1"), fields: fields, body: body)
         }

@@ -4,7 +4,7 @@ import Testing
 @testable import Routing
 
 /// The literal prefix optimization never changes a match result.
-@Suite struct LiteralBeginningTrials {
+@Suite struct RegexLiteralPrefixFuzzTests {
     private static let pieces = [
         "a", "b", "/", "é", " ", "\\.", "\\/", ".", "*", "?", "+", "{2}", "{", "}", "]", "[ab]", "(a)", "(b|/)?", "|",
         "^", "$",
@@ -21,14 +21,14 @@ import Testing
                 guard let plain = try? RegularExpression(pattern, searches: searches),
                     let other = try? RegularExpression(grouped, searches: searches)
                 else { continue }
-                try #require(LiteralBeginning.bytes(of: grouped, searches: searches).isEmpty)
+                try #require(RegexLiteralPrefix.bytes(of: grouped, searches: searches).isEmpty)
                 for _ in 0..<8 {
                     let value = maker.text(
                         of: ["a", "b", "/", "A", "é", " ", ".", "1", "#", "{", "2}", "\n"],
                         below: 6
                     )
                     let results = withBytes(value) { value in
-                        [plain, other].map { $0.matches(value, within: ScanBudget()) }
+                        [plain, other].map { $0.matches(value, within: MatchBudget()) }
                     }
                     try #require(results[0] == results[1], "\(pattern) with \(value)")
                 }
@@ -41,6 +41,6 @@ import Testing
         ("^/a\\E*", "/"), ("^/a|b", ""), ("/a", ""), ("^(?i)a", ""), ("^\\d", ""), ("^", ""), ("", ""),
     ])
     func literal_bytes_are_known(pattern: String, beginning: String) {
-        #expect(LiteralBeginning.bytes(of: pattern, searches: true) == Array(beginning.utf8))
+        #expect(RegexLiteralPrefix.bytes(of: pattern, searches: true) == Array(beginning.utf8))
     }
 }

@@ -5,7 +5,7 @@ import Testing
 
 @Suite struct RegexRewriteTests {
     private func matches(_ regex: String, _ subject: String) throws -> Bool? {
-        try withBytes(subject) { try RegularExpression(regex).matches($0, within: ScanBudget()) }
+        try withBytes(subject) { try RegularExpression(regex).matches($0, within: MatchBudget()) }
     }
 
     @Test(arguments: [

@@ -7,7 +7,7 @@ import Testing
     /// Matches a value; nil if the match is aborted.
     private func matches(_ pattern: String, _ value: String) throws -> Bool? {
         let expression = try RegularExpression(pattern)
-        return withBytes(value) { expression.matches($0, within: ScanBudget()) }
+        return withBytes(value) { expression.matches($0, within: MatchBudget()) }
     }
 
     @Test(arguments: [
@@ -25,7 +25,7 @@ import Testing
     @Test func values_are_bytes() throws {
         let expression = try RegularExpression("a.b")
         let bytes: [UInt8] = [0x61, 0xFF, 0x62]
-        let budget = ScanBudget()
+        let budget = MatchBudget()
         #expect(bytes.withUnsafeBytes { expression.matches($0, within: budget) } == true)
         #expect([UInt8]([0x61, 0, 0x62]).withUnsafeBytes { expression.matches($0, within: budget) } == true)
         let nothing = UnsafeRawBufferPointer(start: nil, count: 0)
@@ -80,7 +80,7 @@ import Testing
                 group.addTask {
                     (0..<2_000).count { number in
                         let path = "/ab\(number % 2 == 0 ? "" : "c")/\(number)"
-                        return withBytes(path) { expression.matches($0, within: ScanBudget()) } == true
+                        return withBytes(path) { expression.matches($0, within: MatchBudget()) } == true
                     }
                 }
             }
@@ -118,14 +118,14 @@ import Testing
     }
 
     private func finds(_ expression: RegularExpression, _ text: String) -> Bool? {
-        withBytes(text) { expression.matches($0, within: ScanBudget()) }
+        withBytes(text) { expression.matches($0, within: MatchBudget()) }
     }
 
     @Test func many_values_of_one_request_cost_no_more_than_a_few() throws {
         let expression = try RegularExpression("(?:a|aa)+b|a*bc")
         // Each takes some ten thousand steps, which is within the limit of one match.
         let value = String(repeating: "a", count: 18) + "bd"
-        let budget = ScanBudget()
+        let budget = MatchBudget()
         let results = withBytes(value) { value in
             (0..<20_000).map { _ in expression.matches(value, within: budget) }
         }
@@ -138,7 +138,7 @@ import Testing
     @Test(arguments: [7, 18])
     func many_searches_of_one_request_cost_no_more_than_a_few(letters: Int) throws {
         let expression = try RegularExpression("(?:a|aa)+b", searches: true)
-        let budget = ScanBudget()
+        let budget = MatchBudget()
         // The `b` at the end keeps PCRE2 from seeing at once that there is no match.
         let results = withBytes(String(repeating: "a", count: letters) + "cb") { value in
             (0..<200_000).map { _ in expression.matches(value, within: budget) }
@@ -148,7 +148,7 @@ import Testing
 
     @Test func the_clock_is_not_read_for_each_expression() throws {
         let expressions = try (0..<1_000).map { try RegularExpression("/x\($0)/", searches: true) }
-        let budget = ScanBudget()
+        let budget = MatchBudget()
         let found = withBytes("/a/path/that/none/of/them/matches") { value in
             expressions.contains { $0.matches(value, within: budget) != false }
         }

@@ -5,7 +5,7 @@ import Testing
 @testable import ApusConfiguration
 @testable import Routing
 
-@Suite struct BucketTableTests {
+@Suite struct TokenBucketTableTests {
     /// Ten per second, with a burst of five.
     private let bucket = TokenBucket(RateLimit(requests: 10, period: .seconds(1), burst: 5, key: nil))
     private let now: UInt64 = 1 << 50
@@ -13,12 +13,12 @@ import Testing
     private func hash(_ number: Int) -> UInt64 { WeightedSplit.spread(UInt64(number)) }
 
     /// Takes tokens until there is none.
-    private func drain(_ table: BucketTable, _ key: UInt64, at now: UInt64) -> Int {
+    private func drain(_ table: TokenBucketTable, _ key: UInt64, at now: UInt64) -> Int {
         (0..<1_000).prefix { _ in table.take(from: self.bucket, key: key, now: now) == nil }.count
     }
 
     @Test func each_key_has_a_bucket_of_its_own() {
-        let table = BucketTable(sets: 512)
+        let table = TokenBucketTable(sets: 512)
         for key in 0..<100 { #expect(self.drain(table, self.hash(key), at: self.now) == 5) }
         for key in 0..<100 { #expect(self.drain(table, self.hash(key), at: self.now + 200_000_000) == 2) }
         // Key 0, which marks free entries, works like any other.
@@ -26,7 +26,7 @@ import Testing
     }
 
     @Test func whoever_is_over_its_limit_stays_known_however_many_others_come() {
-        let table = BucketTable(sets: 16)
+        let table = TokenBucketTable(sets: 16)
         let greedy = (0..<32).map { self.hash($0) }
         for key in greedy { #expect(self.drain(table, key, at: self.now) == 5) }
         for key in 1_000..<50_000 {
@@ -37,7 +37,7 @@ import Testing
     }
 
     @Test func a_bucket_that_is_full_again_gives_way_without_loss() {
-        let table = BucketTable(sets: 1)
+        let table = TokenBucketTable(sets: 1)
         for round in 0..<100 {
             // The table holds eight buckets, and all refill within half a second.
             let time = self.now + UInt64(round) * 500_000_000
@@ -47,7 +47,7 @@ import Testing
     }
 
     @Test func event_loops_share_a_bucket() async {
-        let table = BucketTable(sets: 4)
+        let table = TokenBucketTable(sets: 4)
         let bucket = TokenBucket(RateLimit(requests: 1_000, period: .seconds(1), burst: 1_000, key: nil))
         let now = self.now
         let taken = await withTaskGroup(of: Int.self) { group in
@@ -62,7 +62,7 @@ import Testing
     // MARK: Other nodes
 
     @Test func what_others_let_through_is_missing_here() {
-        let table = BucketTable(sets: 4)
+        let table = TokenBucketTable(sets: 4)
         table.charge(300_000_000, key: 7, now: self.now)
         #expect(self.drain(table, 7, at: self.now) == 2)
         table.charge(1_000_000_000, key: 7, now: self.now)
@@ -73,7 +73,7 @@ import Testing
     }
 
     @Test func what_was_taken_is_told_once_and_only_as_long_as_it_matters() {
-        let table = BucketTable(sets: 4)
+        let table = TokenBucketTable(sets: 4)
         #expect(table.takeUntold(atMost: 9, now: self.now).isEmpty)
         for key in 1...3 as ClosedRange<UInt64> {
             for _ in 0..<key { _ = table.take(from: self.bucket, key: key, now: self.now) }
@@ -88,7 +88,7 @@ import Testing
     }
 
     @Test func all_that_was_taken_is_told_in_time() {
-        let table = BucketTable(sets: 16)
+        let table = TokenBucketTable(sets: 16)
         for key in 1...20 as ClosedRange<UInt64> {
             for _ in 0..<(1 + key % 5) { _ = table.take(from: self.bucket, key: key, now: self.now) }
         }

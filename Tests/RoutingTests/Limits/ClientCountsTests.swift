@@ -6,23 +6,23 @@ import Testing
 @testable import ApusConfiguration
 @testable import Routing
 
-@Suite("Concurrent connections per client") struct ClientCountsTests {
+@Suite("Concurrent connections per client") struct ClientConnectionCountsTests {
     private static let key: UInt64 = 7 << 60
 
     /// One node's table in a cluster of `nodes`.
-    private func table(of nodes: Int) -> ClientCounts {
-        let table = ClientCounts()
+    private func table(of nodes: Int) -> ClientConnectionCounts {
+        let table = ClientConnectionCounts()
         table.share(among: nodes)
         return table
     }
 
-    private func report(_ count: UInt32, asks: Bool = true, key: UInt64 = key) -> ClientCounts.Report {
+    private func report(_ count: UInt32, asks: Bool = true, key: UInt64 = key) -> ClientConnectionCounts.Report {
         .init(key: key, count: count, asks: asks)
     }
 
     @Test("releasing a connection admits another, and idle clients are removed")
     func alone() {
-        let table = ClientCounts()
+        let table = ClientConnectionCounts()
         #expect((0..<4).map { _ in table.enter(Self.key, limit: 3) } == [true, true, true, false])
         #expect(table.enter(8 << 60, limit: 3))
         table.leave(Self.key)
@@ -81,8 +81,8 @@ import Testing
 
     @Test("counts are per limit, survive a limit change, and skip exempt clients")
     func limiter() throws {
-        let counts = ClientCounts()
-        let maker = RateLimiterMaker(listener: "web", table: BucketTable(sets: 1), clients: counts)
+        let counts = ClientConnectionCounts()
+        let maker = LimiterFactory(listener: "web", table: TokenBucketTable(sets: 1), clients: counts)
         func enters(_ limit: Int, _ client: String, _ fields: String..., key: Pool.HashKey = .clientIP) throws -> Bool {
             let exempt = AddressRange.network(bytes: [10, 0, 0, 0], prefix: 8)
             let limiter = try #require(maker.make(ClientLimit(connections: limit, key: key, except: [exempt])))
@@ -119,7 +119,7 @@ import Testing
             """.replacing("a:1", with: "127.0.0.1:1")
         let listeners = try Configuration.load(yaml: yaml, file: "") { _ in nil }.listeners
         let limits = listeners.map { listener in
-            ArrivalLimits(listener, maker: RateLimiterMaker(listener: listener.name, table: BucketTable(sets: 16)))
+            L4ClientLimits(listener, maker: LimiterFactory(listener: listener.name, table: TokenBucketTable(sets: 16)))
         }
         #expect(limits[0] == nil)
         func outcome(_ address: String) -> String {

@@ -31,12 +31,12 @@ import Testing
 
     /// A node and its outstanding reports.
     private final class Node {
-        let counts = ClientCounts()
+        let counts = ClientConnectionCounts()
         var told: Set<UInt64> = []
         var reportAt = 0.0
 
         /// The next report, with count 0 for clients that no longer need one.
-        func report() -> [ClientCounts.Report] {
+        func report() -> [ClientConnectionCounts.Report] {
             let reports = self.counts.reports(atMost: 64)
             let gone = self.told.subtracting(reports.map(\.key))
             self.told.formUnion(reports.map(\.key))

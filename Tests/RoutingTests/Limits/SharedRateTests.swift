@@ -27,7 +27,7 @@ import Testing
         func measure(seed: UInt64 = 1) -> (ofLimit: Double, ofRequests: Double) {
             let seconds = 60.0
             let bucket = TokenBucket(RateLimit(requests: 100, period: .seconds(1), burst: self.burst, key: nil))
-            let tables = (0..<self.nodes).map { _ in BucketTable(sets: 1) }
+            let tables = (0..<self.nodes).map { _ in TokenBucketTable(sets: 1) }
             var random = FastGenerator(seed: seed)
             func unit() -> Double { Double(random.below(1 << 30) + 1) / Double(1 << 30) }
             var reports = tables.map { _ in unit() * 0.1 }

@@ -6,14 +6,14 @@ import Testing
 @testable import ApusConfiguration
 @testable import Routing
 
-@Suite struct CheckedMapsTests {
+@Suite struct ValidatedMapCacheTests {
     @Test func a_file_is_read_once_for_its_check_and_its_use() throws {
-        let directory = try TemporaryFolder()
+        let directory = try TemporaryDirectory()
         let path = directory.file("map")
-        try FileBytes.make(path, with: Array("a 1".utf8))
+        try FileOperations.make(path, with: Array("a 1".utf8))
         let file = MapFile(path: path, kind: .exact, ignoresCase: false)
         let index = try MapIndex([], .exact, ignoresCase: false)
-        let maps = CheckedMaps()
+        let maps = ValidatedMapCache()
         maps.keep(index, of: file, try #require(FileStamp(path: path)))
         #expect(maps.index(of: file) == nil, "it was written just now")
 
@@ -23,7 +23,7 @@ import Testing
         maps.keep(index, of: file, try #require(FileStamp(path: path)))
         #expect(maps.index(of: file) != nil)
         #expect(maps.index(of: MapFile(path: path, kind: .exact, ignoresCase: true)) == nil)
-        try FileBytes.replace(path, with: Array("a 2".utf8))
+        try FileOperations.replace(path, with: Array("a 2".utf8))
         #expect(maps.index(of: file) == nil, "it has changed")
 
         #expect(utimes(path, [time, time]) == 0)

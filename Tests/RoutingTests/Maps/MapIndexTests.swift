@@ -6,12 +6,12 @@ import Testing
 
 @Suite struct MapIndexTests {
     private func index(_ lines: String, _ kind: ValueMap.Kind, ignoresCase: Bool = false) throws -> MapIndex {
-        try MapIndex(try MapLines.entries(of: Array(lines.utf8)), kind, ignoresCase: ignoresCase)
+        try MapIndex(try MapFileParser.entries(of: Array(lines.utf8)), kind, ignoresCase: ignoresCase)
     }
 
     /// The values for some keys, with `-` for no match.
     private func found(_ index: MapIndex, _ keys: String...) -> [String] {
-        let budget = ScanBudget()
+        let budget = MatchBudget()
         return keys.map { key in
             switch withBytes(key, { index.find($0, budget) }) {
             case .none: "-"
@@ -58,7 +58,7 @@ import Testing
 
     @Test func a_budget_that_is_spent_decides_nothing() throws {
         let index = try self.index("(a+)+$ 1", .regex)
-        let budget = ScanBudget()
+        let budget = MatchBudget()
         budget.renew(used: 1 << 40)
         let finding = withBytes("a", { index.find($0, budget) })
         if case .unclear = finding { return }
@@ -86,7 +86,7 @@ import Testing
     @Test func a_long_table_costs_no_more_than_a_short_one() throws {
         let lines = (0..<10_000).map { "key-\($0) \($0 % 7)\n" }.joined()
         let index = try self.index(lines, .exact)
-        let budget = ScanBudget()
+        let budget = MatchBudget()
         for number in [0, 9_999] {
             let finding = withBytes("key-\(number)") { index.find($0, budget) }
             guard case .value(.text(let text), _) = finding else {

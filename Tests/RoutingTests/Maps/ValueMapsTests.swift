@@ -7,9 +7,9 @@ import Testing
 @testable import ApusConfiguration
 @testable import Routing
 
-@Suite struct ValueMapsTests {
+@Suite struct CompiledMapsTests {
     /// Compiles maps from configuration lines.
-    private func maps(_ lines: String) throws -> LoopMaps {
+    private func maps(_ lines: String) throws -> MapEvaluator {
         let yaml = """
             listeners: {web: {address: "127.0.0.1:0", pool: main}}
             pools: {main: {backends: ["192.0.2.9:1"]}}
@@ -20,13 +20,13 @@ import Testing
         let maps = try configuration.maps.compactMap { map in
             CompiledMap(map, tables: try map.tables.map { try MapTable($0, ignoresCase: map.ignoresCase) })
         }
-        return LoopMaps(try #require(ValueMaps(maps)), budget: ScanBudget())
+        return MapEvaluator(try #require(CompiledMaps(maps)), budget: MatchBudget())
     }
 
     private func text(
         _ template: String,
-        for place: TemplatePlace = .text,
-        by maps: LoopMaps,
+        for place: EscapingContext = .text,
+        by maps: MapEvaluator,
         path: String = "/",
         client: String = "192.0.2.1"
     ) throws -> String {
@@ -94,7 +94,7 @@ import Testing
     }
 
     @Test func a_file_that_was_read_anew_counts_at_once() throws {
-        let directory = try TemporaryFolder()
+        let directory = try TemporaryDirectory()
         func write(_ line: String) throws {
             let file = try #require(fopen(directory.file("map"), "w"))
             fputs(line, file)
@@ -104,7 +104,7 @@ import Testing
         let source = ValueMap.Table(kind: .regex, source: .file(directory.file("map")))
         let table = try MapTable(source, ignoresCase: false)
         let map = try #require(CompiledMap(ValueMap(name: "m", key: "${path}", tables: [source]), tables: [table]))
-        let maps = LoopMaps(try #require(ValueMaps([map])), budget: ScanBudget())
+        let maps = MapEvaluator(try #require(CompiledMaps([map])), budget: MatchBudget())
         #expect(try self.text("${map:m}", by: maps, path: "/a") == "one")
         try write("^/a two")
         try table.load()
@@ -129,6 +129,6 @@ import Testing
         maps.budget.leavesHeadUnclear = true
         let client = RequestClient(address: IPAddress("10.1.2.3"), port: 1)
         let found = Sample.withRequest { key.value(of: RequestView($0, $1, client: client, maps: maps)) }
-        #expect(found == HashSource.clientKey(client.address))
+        #expect(found == HashKeySource.clientKey(client.address))
     }
 }

@@ -6,22 +6,22 @@ import Testing
 @testable import ApusConfiguration
 @testable import Routing
 
-@Suite struct ProvenFieldsTests {
-    private static let names = FieldNames(["x-user", "x-roles"])
+@Suite struct IdentityHeadersTests {
+    private static let names = HeaderNameSet(["x-user", "x-roles"])
     /// The state before and after an authentication that sets a user but no roles.
-    private let before = ProvenFields(names)
-    private var after: ProvenFields {
-        ProvenFields(
+    private let before = IdentityHeaders(names)
+    private var after: IdentityHeaders {
+        IdentityHeaders(
             self.before,
-            proving: FieldNames(["X-User", "Authorization"]),
-            ProvenLines([("X-User", Array("ann".utf8))])
+            proving: HeaderNameSet(["X-User", "Authorization"]),
+            IdentityHeaderLines([("X-User", Array("ann".utf8))])
         )
     }
 
-    private func value(_ name: String, _ proven: ProvenFields?) -> String? {
+    private func value(_ name: String, _ proven: IdentityHeaders?) -> String? {
         let fields = ["X-User: root", "x_user: root", "X-Roles: admin", "Authorization: Basic x", "X-Other: y"]
         return Sample.withRequest(fields: fields) { parser, bytes in
-            RequestField(name).withFirst(in: RequestView(parser, bytes, proven: proven)) { text($0) }
+            RequestHeaderLookup(name).withFirst(in: RequestView(parser, bytes, proven: proven)) { text($0) }
         } ?? nil
     }
 
@@ -48,13 +48,13 @@ import Testing
             fallback: "${client_ip}"
         )
         let tables = try office.tables.map { try MapTable($0, ignoresCase: false) }
-        let maps = LoopMaps(
-            try #require(ValueMaps([CompiledMap(office, tables: tables)].compactMap(\.self))),
-            budget: ScanBudget()
+        let maps = MapEvaluator(
+            try #require(CompiledMaps([CompiledMap(office, tables: tables)].compactMap(\.self))),
+            budget: MatchBudget()
         )
         func waits(_ key: Pool.HashKey?, from client: String = "192.0.2.1") throws -> Bool {
             let rate = RateLimit(requests: 1, period: .seconds(1), burst: 1, key: key)
-            let limit = RequestLimit.rate(RateLimiter(rate, owner: "web", table: BucketTable(sets: 1)))
+            let limit = RequestLimit.rate(RateLimiter(rate, owner: "web", table: TokenBucketTable(sets: 1)))
             let client = RequestClient(address: IPAddress(client))
             let found = Sample.withRequest(fields: ["X-User: root"]) { parser, bytes in
                 let request = RequestView(parser, bytes, client: client, maps: maps, proven: self.before)

@@ -54,7 +54,7 @@ import Testing
     }
 
     @Test func a_hash_key_may_be_a_text_of_several_values() throws {
-        let source = HashSource(.template("${host}${cookie:id}"))
+        let source = HashKeySource(.template("${host}${cookie:id}"))
         func key(_ host: String, _ fields: String...) throws -> UInt64 {
             try #require(Sample.withRequest(host: host, fields: fields) { source.key(RequestView($0, $1)) })
         }
@@ -65,8 +65,8 @@ import Testing
         #expect(Set(keys).count == 3 && keys[0] == keys[3])
         // If all variables are empty, the client address is used.
         let client = RequestClient(address: IPAddress("192.0.2.1"), port: 1)
-        let other = HashSource(.template("${header:x-user}"))
+        let other = HashKeySource(.template("${header:x-user}"))
         let found = Sample.withRequest { other.key(RequestView($0, $1, client: client)) }
-        #expect(found == HashSource.clientKey(client.address))
+        #expect(found == HashKeySource.clientKey(client.address))
     }
 }

@@ -5,7 +5,7 @@ import Testing
 @testable import ApusConfiguration
 @testable import Routing
 
-@Suite struct PathJudgesTests {
+@Suite struct PathDependenceTests {
     private static let service = Route.AuthenticationMethod.service(.init(pool: 0, path: "/", copiedHeaders: []))
     private static let byPath = RateLimit(requests: 1, period: .seconds(1), burst: 1, key: .path)
 

@@ -4,7 +4,7 @@ import Testing
 @testable import Routing
 
 @Suite("Shared route settings")
-struct PreparedRoutesTests {
+struct RouteSettingsCacheTests {
     private let options = CopyOnWrite(
         Route.Options(requestHeaders: .init(set: [.init(name: "x-real-ip", value: "${client_ip}")]))
     )

@@ -30,7 +30,7 @@ import Testing
         #expect(try Router(paths + hosts + [below]).groups[0].table.count == 602)
         let names = (0..<300).map { StreamRoute(names: [.exact("h\($0).test")], pool: $0) }
         let protocols = (0..<300).map { StreamRoute(protocols: ["p\($0)"], pool: $0) }
-        #expect(StreamRouter(names + protocols).lists.count == 600)
+        #expect(TCPRouter(names + protocols).lists.count == 600)
     }
 
     private func compare(_ routes: [Route], _ generator: inout RouteGenerator, requests: Int) throws {

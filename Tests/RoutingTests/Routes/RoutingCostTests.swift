@@ -16,7 +16,7 @@ import Testing
         line: String = "POST / HTTP/1.1",
         fields: [String] = [],
         body: String? = nil,
-        budget: ScanBudget = ScanBudget()
+        budget: MatchBudget = MatchBudget()
     ) throws -> RouteTarget {
         let router = try Router((0..<Self.count).map { Route(match: match("t\($0)"), pool: $0) })
         let target = Sample.withRequest(line: line, fields: fields) { parser, raw in
@@ -66,8 +66,8 @@ import Testing
     }
 
     @Test func a_head_that_costs_too_much_leads_nowhere() throws {
-        let budget = ScanBudget()
-        budget.renew(used: ScanBudget.timeMax + 1)
+        let budget = MatchBudget()
+        budget.renew(used: MatchBudget.timeMax + 1)
         let target = try self.target(
             { Route.Match(cookies: [Route.NamedValue(name: "tenant", value: .exact($0))]) },
             fields: ["Cookie: tenant=t1"],

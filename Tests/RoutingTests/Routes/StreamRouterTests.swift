@@ -7,13 +7,13 @@ import Testing
 @testable import ApusConfiguration
 @testable import Routing
 
-@Suite struct StreamRouterTests {
-    private func pool(_ router: StreamRouter, _ name: String?, _ protocols: String...) -> Int? {
+@Suite struct TCPRouterTests {
+    private func pool(_ router: TCPRouter, _ name: String?, _ protocols: String...) -> Int? {
         router.pool(for: ClientHello(serverName: name, protocols: protocols))
     }
 
     @Test func the_first_route_that_matches_serves() {
-        let router = StreamRouter([
+        let router = TCPRouter([
             StreamRoute(names: [.exact("a.example")], protocols: ["h2"], pool: 1),
             StreamRoute(names: [.wildcard(suffix: "b.example"), .exact("a.example")], pool: 2),
             StreamRoute(protocols: ["postgresql"], pool: 3), StreamRoute(pool: 4),
@@ -30,20 +30,20 @@ import Testing
     }
 
     @Test func without_a_route_for_the_rest_there_may_be_none() {
-        let router = StreamRouter([StreamRoute(names: [.exact("a.example")], pool: 0)])
+        let router = TCPRouter([StreamRoute(names: [.exact("a.example")], pool: 0)])
         #expect(self.pool(router, "a.example") == 0)
         #expect(self.pool(router, "b.example") == nil && router.pool(for: nil) == nil)
     }
 
     @Test func nobody_waits_for_a_word_that_no_route_goes_by() {
-        #expect(!StreamRouter([StreamRoute(pool: 7)]).looksAtHello)
-        #expect(StreamRouter([StreamRoute(pool: 7)]).pool(for: nil) == 7)
+        #expect(!TCPRouter([StreamRoute(pool: 7)]).looksAtHello)
+        #expect(TCPRouter([StreamRoute(pool: 7)]).pool(for: nil) == 7)
     }
 
     @Test func clients_go_by_their_address() throws {
         let office = Route.Client(ranges: [.network(bytes: [10, 0, 0, 0], prefix: 8)])
         let others = Route.Client(ranges: office.ranges, isNegated: true)
-        let router = StreamRouter([
+        let router = TCPRouter([
             StreamRoute(client: office, pool: 1), StreamRoute(names: [.exact("a")], client: others, pool: 2),
             StreamRoute(pool: 3),
         ])
@@ -53,15 +53,15 @@ import Testing
         #expect(router.pool(for: nil, from: outside) == 3 && router.pool(for: nil, from: nil) == 3)
         // Only clients whose route depends on the ClientHello must send one.
         #expect(!router.needsHello(of: inside) && router.needsHello(of: outside))
-        let byClient = StreamRouter([StreamRoute(client: office, pool: 1), StreamRoute(pool: 2)])
+        let byClient = TCPRouter([StreamRoute(client: office, pool: 1), StreamRoute(pool: 2)])
         #expect(!byClient.looksAtHello && !byClient.needsHello(of: outside))
     }
 
     @Test func clients_without_tls_may_have_a_route_of_their_own() {
-        let router = StreamRouter([StreamRoute(isSecure: true, pool: 1), StreamRoute(pool: 2)])
+        let router = TCPRouter([StreamRoute(isSecure: true, pool: 1), StreamRoute(pool: 2)])
         #expect(router.looksAtHello)
         #expect(self.pool(router, nil) == 1 && self.pool(router, "a.example") == 1 && router.pool(for: nil) == 2)
-        #expect(StreamRouter([StreamRoute(isSecure: false, pool: 1)]).pool(for: ClientHello(serverName: nil)) == nil)
+        #expect(TCPRouter([StreamRoute(isSecure: false, pool: 1)]).pool(for: ClientHello(serverName: nil)) == nil)
     }
 
     private func covers(_ pattern: Route.Host, _ name: String) -> Bool {
@@ -85,7 +85,7 @@ import Testing
                     pool: pool
                 )
             }
-            let router = StreamRouter(routes)
+            let router = TCPRouter(routes)
             for name in names {
                 let offered = (0..<random.below(3)).map { _ in random.element(protocols) }
                 let expected = routes.first { route in

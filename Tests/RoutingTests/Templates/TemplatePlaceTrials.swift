@@ -3,7 +3,7 @@ import Testing
 
 @testable import Routing
 
-@Suite struct TemplatePlaceTrials {
+@Suite struct EscapingContextFuzzTests {
     private static let pieces = [
         "a", "/", "//", "..", "\"", "\\", "'", "<", ">", "&", "\r\n", "\0", "\u{7F}", "é", "%0A", "%", ":", "?", "#",
         "@", " ", "</script>",
@@ -12,8 +12,8 @@ import Testing
     /// The escaped form of a value between two configured literals.
     private static func written(
         _ value: [UInt8],
-        _ kind: TemplatePlace.Kind,
-        _ place: TemplatePlace,
+        _ kind: EscapingContext.Kind,
+        _ place: EscapingContext,
         behind start: String
     ) -> [UInt8] {
         var output = Array(start.utf8)
@@ -35,11 +35,11 @@ import Testing
             let markup = Self.written(value, .text, .markup, behind: "<p>")
             try #require(!markup.contains { "<>\"'".utf8.contains($0) })
             let json = Self.written(value, .text, .json, behind: "{\"a\":\"")
-            let members = JSONCheck.members(of: Array("{\"a\":\"".utf8) + json + Array("\"}".utf8))
+            let members = FlatJSONParser.members(of: Array("{\"a\":\"".utf8) + json + Array("\"}".utf8))
             try #require(members == ["a": .string(String(decoding: value, as: UTF8.self))])
             try #require(!json.contains(UInt8(ascii: "<")), "a script's end")
-            for place in [TemplatePlace.uri, .path] {
-                for kind in [TemplatePlace.Kind.text, .path, .query] {
+            for place in [EscapingContext.uri, .path] {
+                for kind in [EscapingContext.Kind.text, .path, .query] {
                     let uri = Self.written(value, kind, place, behind: "/a")
                     try #require(uri.allSatisfy { (0x21...0x7E).contains($0) && $0 != UInt8(ascii: "\\") })
                 }

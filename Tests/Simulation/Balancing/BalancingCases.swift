@@ -115,7 +115,7 @@ extension BalancingScenario {
         (warmUp, requests) = (1, 4_000)
     }
 
-    private mutating func wait(for happening: Happening, load: Double) {
+    private mutating func wait(for happening: Incident, load: Double) {
         (self.happening, self.load) = (happening, load)
         happensAt = warmUp
         requests = Int(3 * load * capacity)

@@ -3,7 +3,7 @@ import Base
 
 /// A cluster on a virtual clock and network, all of whose nodes follow one policy.
 struct BalancingSimulation<Policy: DispatchPolicy> {
-    private struct Flight {
+    private struct InFlightRequest {
         var node: Int32
         var backend: Int32
         var began: Double
@@ -14,10 +14,10 @@ struct BalancingSimulation<Policy: DispatchPolicy> {
     private var policies: [Policy]
     private var isAlive: [Bool]
     private var backends: [SimulatedBackend]
-    private var traffic: Traffic
-    private var upcoming: Traffic.Request
-    private var events = TimedEvents()
-    private var flights: [Flight] = []
+    private var traffic: SimulatedTraffic
+    private var upcoming: SimulatedTraffic.Request
+    private var events = BalancingEventQueue()
+    private var flights: [InFlightRequest] = []
     private var free: [UInt32] = []
     /// Each node's most recent packets, including those in transit.
     private var packets: [[PublishedLoad]]
@@ -40,7 +40,7 @@ struct BalancingSimulation<Policy: DispatchPolicy> {
             let slowness = index == 0 && scenario.hasSlowBackend ? 3.0 : 1
             return SimulatedBackend(discipline: scenario.discipline, workers: workers, slowness: slowness)
         }
-        traffic = Traffic(scenario, seed: seed)
+        traffic = SimulatedTraffic(scenario, seed: seed)
         upcoming = traffic.next()
         packets = policies.map { _ in [] }
         sent = policies.map { _ in 0 }
@@ -106,7 +106,7 @@ struct BalancingSimulation<Policy: DispatchPolicy> {
     private mutating func arrive(at now: Double) {
         let node = policies.count == 1 ? 0 : upcoming.node
         if let backend = policies[node].pick(random: &random, at: now) {
-            let flight = Flight(node: Int32(node), backend: Int32(backend), began: now)
+            let flight = InFlightRequest(node: Int32(node), backend: Int32(backend), began: now)
             let request = store(flight)
             if let ending = backends[backend].add(request, work: upcoming.work, at: now) {
                 events.add(.service, at: ending.time, subject: backend, detail: ending.detail)
@@ -118,7 +118,7 @@ struct BalancingSimulation<Policy: DispatchPolicy> {
         events.add(.arrival, at: upcoming.time)
     }
 
-    private mutating func store(_ flight: Flight) -> UInt32 {
+    private mutating func store(_ flight: InFlightRequest) -> UInt32 {
         guard let place = free.popLast() else {
             flights.append(flight)
             return UInt32(flights.count - 1)

@@ -1,7 +1,7 @@
 /// A backend with its workers and the requests it holds.
 struct SimulatedBackend {
     /// The time at which the next request ends.
-    struct Ending {
+    struct Completion {
         var time: Double
         /// The completing request or, under processor sharing, a version that any arrival or completion invalidates.
         var detail: UInt32
@@ -30,11 +30,11 @@ struct SimulatedBackend {
     }
 
     /// Adds a request.
-    mutating func add(_ request: UInt32, work: Double, at now: Double) -> Ending? {
+    mutating func add(_ request: UInt32, work: Double, at now: Double) -> Completion? {
         switch discipline {
         case .firstInFirstOut:
             count += 1
-            guard count > workers else { return Ending(time: now + work * slowness, detail: request) }
+            guard count > workers else { return Completion(time: now + work * slowness, detail: request) }
             waiting.append((request, work))
             return nil
         case .processorSharing:
@@ -48,7 +48,7 @@ struct SimulatedBackend {
     /// Completes the request that is due.
     ///
     /// Returns it, unless the event is stale, along with the next completion.
-    mutating func end(_ detail: UInt32, at now: Double) -> (ended: UInt32?, next: Ending?) {
+    mutating func end(_ detail: UInt32, at now: Double) -> (ended: UInt32?, next: Completion?) {
         switch discipline {
         case .firstInFirstOut:
             count -= 1
@@ -59,7 +59,7 @@ struct SimulatedBackend {
                 waiting.removeFirst(head)
                 head = 0
             }
-            return (detail, Ending(time: now + work * slowness, detail: request))
+            return (detail, Completion(time: now + work * slowness, detail: request))
         case .processorSharing:
             guard detail == version, let first = first() else { return (nil, nil) }
             advance(to: now)
@@ -81,10 +81,10 @@ struct SimulatedBackend {
         updated = now
     }
 
-    private mutating func plan(at now: Double) -> Ending? {
+    private mutating func plan(at now: Double) -> Completion? {
         version &+= 1
         guard let first = first() else { return nil }
-        return Ending(time: now + max(0, sharing[first].endsAt - given) / rate, detail: version)
+        return Completion(time: now + max(0, sharing[first].endsAt - given) / rate, detail: version)
     }
 
     private func first() -> Int? {

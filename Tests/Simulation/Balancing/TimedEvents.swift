@@ -1,5 +1,5 @@
 /// A min-heap of events ordered by virtual time.
-struct TimedEvents {
+struct BalancingEventQueue {
     enum Kind: UInt8 {
         case arrival, service, publish, packet, refresh, sample, happening, happeningKnown, happeningOver
     }

@@ -2,7 +2,7 @@ import Balancing
 import Base
 
 /// The requests of a run, the same for every policy that is given the same scenario and seed.
-struct Traffic {
+struct SimulatedTraffic {
     struct Request {
         /// The arrival time.
         var time: Double

@@ -13,8 +13,8 @@ struct ClusterSimulationTests {
         for failure in failures { Issue.record("\(failure)") }
         print("figure: simulated clusters:", figures.summary)
         guard SeedRunner.replayed == nil, failures.isEmpty else { return }
-        #expect(ClusterFigures.milliseconds(figures.decisionsAtAll, quantile: 0.99) <= 300)
-        #expect(ClusterFigures.milliseconds(figures.crashes, quantile: 1) <= 5_000)
+        #expect(SimulationStatistics.milliseconds(figures.decisionsAtAll, quantile: 0.99) <= 300)
+        #expect(SimulationStatistics.milliseconds(figures.crashes, quantile: 1) <= 5_000)
     }
 
     @Test("hard cases", arguments: NamedScenario.all)

@@ -27,7 +27,7 @@ enum SeedRunner {
 
     private struct Results: Sendable {
         var next = 0
-        var figures = ClusterFigures()
+        var figures = SimulationStatistics()
         var failures: [String] = []
     }
 
@@ -35,7 +35,7 @@ enum SeedRunner {
     static func run(
         _ seeds: [UInt64],
         _ scenario: @escaping @Sendable (UInt64) -> ClusterScenario
-    ) async -> (figures: ClusterFigures, failures: [String]) {
+    ) async -> (figures: SimulationStatistics, failures: [String]) {
         let results = Mutex(Results())
         await withCheckedContinuation { continuation in
             DispatchQueue.global().async {

@@ -3,9 +3,9 @@ import Base
 @testable import Gossip
 
 /// The ground truth of backend health and reachability, which simulated nodes learn only through checks and requests.
-struct BackendWorld: Sendable {
+struct BackendGroundTruth: Sendable {
     /// A backend's pool and index.
-    struct Place: Hashable, Sendable, CustomStringConvertible {
+    struct BackendID: Hashable, Sendable, CustomStringConvertible {
         var pool: Int
         var backend: Int
 
@@ -13,7 +13,7 @@ struct BackendWorld: Sendable {
     }
 
     /// The response to a check or a request.
-    enum Answer: Sendable {
+    enum Response: Sendable {
         /// An immediate healthy response.
         case good
         /// An error or a refused connection, at once.
@@ -29,8 +29,8 @@ struct BackendWorld: Sendable {
         /// The affected hosts; nil for all.
         var hosts: Set<Int>?
         /// The affected backends; nil for all.
-        var places: Set<Place>?
-        var answer = Answer.bad
+        var places: Set<BackendID>?
+        var answer = Response.bad
         /// Whether requests are affected too.
         ///
         /// A wrong `health_check` port affects only checks.
@@ -38,22 +38,22 @@ struct BackendWorld: Sendable {
         /// The share of checks and requests that it affects.
         var share = 1.0
 
-        func concerns(_ host: Int, _ place: Place) -> Bool {
+        func concerns(_ host: Int, _ place: BackendID) -> Bool {
             hosts?.contains(host) ?? true && places?.contains(place) ?? true
         }
     }
 
     /// All backends.
-    let places: [Place]
+    let places: [BackendID]
     var faults: [Fault] = []
 
     /// - Parameter pools: The number of backends by pool.
     init(pools: [Int]) {
-        places = pools.indices.flatMap { pool in (0..<pools[pool]).map { Place(pool: pool, backend: $0) } }
+        places = pools.indices.flatMap { pool in (0..<pools[pool]).map { BackendID(pool: pool, backend: $0) } }
     }
 
     /// The response that a host gets.
-    func answer(_ place: Place, to host: Int, isCheck: Bool, using random: inout SeededGenerator) -> Answer {
+    func answer(_ place: BackendID, to host: Int, isCheck: Bool, using random: inout SeededGenerator) -> Response {
         for fault in faults where fault.concerns(host, place) && (isCheck || fault.isForRequests) {
             if fault.share >= 1 || random.fraction() < fault.share { return fault.answer }
         }
@@ -61,27 +61,27 @@ struct BackendWorld: Sendable {
     }
 
     /// Whether a host gets healthy responses, apart from random loss.
-    func isGood(_ host: Int, _ place: Place) -> Bool {
+    func isGood(_ host: Int, _ place: BackendID) -> Bool {
         !faults.contains { $0.share >= 1 && $0.concerns(host, place) }
     }
 
     /// Whether all of a host's requests reach a backend.
-    func reaches(_ host: Int, _ place: Place) -> Bool {
+    func reaches(_ host: Int, _ place: BackendID) -> Bool {
         !faults.contains { $0.isForRequests && $0.concerns(host, place) }
     }
 
     /// Whether a backend is completely unreachable from a host.
-    func isCut(_ host: Int, _ place: Place) -> Bool {
+    func isCut(_ host: Int, _ place: BackendID) -> Bool {
         faults.contains { $0.isForRequests && $0.share >= 1 && $0.concerns(host, place) }
     }
 
     /// Whether a backend is unreachable from every host.
-    func isDead(_ place: Place) -> Bool {
+    func isDead(_ place: BackendID) -> Bool {
         faults.contains { $0.hosts == nil && $0.isForRequests && $0.share >= 1 && $0.places?.contains(place) ?? true }
     }
 
     /// Whether all of a host's checks and requests succeed.
-    func isSteady(_ host: Int, _ place: Place) -> Bool {
+    func isSteady(_ host: Int, _ place: BackendID) -> Bool {
         !faults.contains { $0.concerns(host, place) }
     }
 }
@@ -89,10 +89,10 @@ struct BackendWorld: Sendable {
 /// Something that happens to backends, or between them and some hosts.
 struct BackendChange: Sendable {
     var name: String
-    var apply: @Sendable (inout BackendWorld) -> Void
+    var apply: @Sendable (inout BackendGroundTruth) -> Void
 
     /// A fault begins.
-    static func begin(_ fault: BackendWorld.Fault, _ name: String) -> Self {
+    static func begin(_ fault: BackendGroundTruth.Fault, _ name: String) -> Self {
         BackendChange(name: "\(name): \(fault)") { $0.faults.append(fault) }
     }
 

@@ -4,9 +4,9 @@ import Health
 
 /// A backend as a simulated node sees it.
 final class CheckedBackend {
-    let place: BackendWorld.Place
+    let place: BackendGroundTruth.BackendID
     let key: BackendKey
-    var verdict: any SimulatedVerdict
+    var verdict: any SimulatedHealthState
     /// When the health state next needs a timer tick, if ever.
     var nextEvent: Duration?
     /// The node's local checks, while they are running.
@@ -19,7 +19,7 @@ final class CheckedBackend {
     /// The checks that a standalone node on the same host would run, as a baseline.
     var alone: SimulatedChecks
 
-    init(_ place: BackendWorld.Place, verdict: any SimulatedVerdict, alone: SimulatedChecks) {
+    init(_ place: BackendGroundTruth.BackendID, verdict: any SimulatedHealthState, alone: SimulatedChecks) {
         self.place = place
         nextEvent = verdict.nextEvent
         key = BackendKey(rawValue: UInt64(place.pool * 100 + place.backend + 1_000))

@@ -87,7 +87,7 @@ struct HealthScenarioGenerator {
             add(random.below(2) == 0 ? .leave(host) : .crash(host))
         case .partition:
             let side = some(of: up.sorted())
-            add(.cut(Cut(from: side, to: Set(0..<scenario.hostCount).subtracting(side))))
+            add(.cut(NetworkPartition(from: side, to: Set(0..<scenario.hostCount).subtracting(side))))
         case .stop: add(.stop(some(of: up.sorted(), most: 1).first ?? 0, .milliseconds(200 + random.below(4_000))))
         case .heal: add(.heal)
         }
@@ -101,7 +101,7 @@ struct HealthScenarioGenerator {
         begin(.init(hosts: hosts, places: places, answer: badAnswer, isForRequests: false), "wrong checks")
     }
 
-    private mutating func begin(_ fault: BackendWorld.Fault, _ name: String) {
+    private mutating func begin(_ fault: BackendGroundTruth.Fault, _ name: String) {
         faults += 1
         var fault = fault
         fault.number = faults
@@ -113,15 +113,15 @@ struct HealthScenarioGenerator {
 
     // MARK: Choices
 
-    private var badAnswer: BackendWorld.Answer {
+    private var badAnswer: BackendGroundTruth.Response {
         mutating get { random.below(3) == 0 ? .none : .bad }
     }
 
-    private var somePlaces: Set<BackendWorld.Place> {
-        mutating get { Set(some(of: Array(BackendWorld(pools: health.pools).places.indices)).map(place)) }
+    private var somePlaces: Set<BackendGroundTruth.BackendID> {
+        mutating get { Set(some(of: Array(BackendGroundTruth(pools: health.pools).places.indices)).map(place)) }
     }
 
-    private func place(_ index: Int) -> BackendWorld.Place { BackendWorld(pools: health.pools).places[index] }
+    private func place(_ index: Int) -> BackendGroundTruth.BackendID { BackendGroundTruth(pools: health.pools).places[index] }
 
     private mutating func some(of all: [Int], most: Int = .max) -> Set<Int> {
         Set(all.shuffled(using: &random).prefix(min(most, 1 + random.below(all.count))))

@@ -18,7 +18,7 @@ struct HealthSettings: Sendable {
         CheckHistory(state: state, healthyThreshold: healthyThreshold, unhealthyThreshold: unhealthyThreshold)
     }
 
-    var timing: ClusterVerdict.Timing { .init(interval: interval, timeout: timeout) }
+    var timing: ClusterHealthState.Timing { .init(interval: interval, timeout: timeout) }
 
     /// The longest time from the end of one check to that of the next.
     var longestRound: Duration { interval * (1 + CheckSchedule.jitter) + timeout }

@@ -16,7 +16,7 @@ struct HealthSimulationTests {
             HealthScenarioGenerator.scenario(seed: $0)
         }
         for failure in failures { Issue.record("\(failure)") }
-        let deaths = ClusterFigures.spread(figures.deadBackends)
+        let deaths = SimulationStatistics.spread(figures.deadBackends)
         print("figure: simulated health: \(figures.runs) runs, dead backends out after \(deaths)")
     }
 
@@ -37,13 +37,13 @@ struct HealthSimulationTests {
             times.append(figures.deadBackends)
         }
         print(
-            "figure: a dead backend is out after \(times.map(ClusterFigures.spread)), by this rule and by the majority"
+            "figure: a dead backend is out after \(times.map(SimulationStatistics.spread)), by this rule and by the majority"
         )
         guard SeedRunner.replayed == nil else { return }
         for quantile in [0.5, 0.9, 0.99] {
             let (now, before) = (times[0], times[1])
-            let allowed = ClusterFigures.milliseconds(before, quantile: quantile) + 100
-            #expect(ClusterFigures.milliseconds(now, quantile: quantile) <= allowed)
+            let allowed = SimulationStatistics.milliseconds(before, quantile: quantile) + 100
+            #expect(SimulationStatistics.milliseconds(now, quantile: quantile) <= allowed)
         }
     }
 
@@ -59,13 +59,13 @@ struct HealthSimulationTests {
         scenario.health = health
         for host in 0..<scenario.hostCount { scenario.steps.append(.start(host)) }
         let share = 0.1 + 0.3 * random.fraction()
-        let answer: BackendWorld.Answer = random.below(2) == 0 ? .bad : .none
-        let lost = BackendWorld.Fault(number: 1, answer: answer, isForRequests: false, share: share)
+        let answer: BackendGroundTruth.Response = random.below(2) == 0 ? .bad : .none
+        let lost = BackendGroundTruth.Fault(number: 1, answer: answer, isForRequests: false, share: share)
         scenario.steps += [.pass(.seconds(5)), .backends(.begin(lost, "lost checks"))]
         for number in 2..<10 {
             let rest = random.below(health.pools[0])
-            let places = (0..<health.pools[0]).filter { $0 != rest }.map { BackendWorld.Place(pool: 0, backend: $0) }
-            let dead = BackendWorld.Fault(number: number, places: Set(places))
+            let places = (0..<health.pools[0]).filter { $0 != rest }.map { BackendGroundTruth.BackendID(pool: 0, backend: $0) }
+            let dead = BackendGroundTruth.Fault(number: number, places: Set(places))
             scenario.steps += [
                 .pass(.milliseconds(3_000 + random.below(4_000))),
                 .backends(.begin(dead, "dead")),
@@ -86,7 +86,7 @@ struct HealthSimulationTests {
         if isFormer { health.formerHosts = Set(0..<scenario.hostCount) }
         scenario.health = health
         for host in 0..<scenario.hostCount { scenario.steps.append(.start(host)) }
-        let dead = BackendWorld.Fault(
+        let dead = BackendGroundTruth.Fault(
             places: [.init(pool: 0, backend: 0)],
             answer: random.below(2) == 0 ? .bad : .none
         )

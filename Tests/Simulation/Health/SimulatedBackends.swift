@@ -31,7 +31,7 @@ final class SimulatedBackends {
     private let recovery: Duration
     /// The time in which a node checks a backend that all others have down.
     private let trust: Duration
-    private(set) var world: BackendWorld
+    private(set) var world: BackendGroundTruth
     /// The reachability history, indexed by host and backend.
     private var routes: [[Route]]
     /// When each backend became unreachable from all hosts, or nil.
@@ -45,7 +45,7 @@ final class SimulatedBackends {
         window = settings.window
         recovery = settings.longestRound * Double(settings.healthyThreshold) + .milliseconds(300)
         trust = settings.timing.trust * (1 + CheckSchedule.jitter) + recovery + settings.longestRound
-        world = BackendWorld(pools: settings.pools)
+        world = BackendGroundTruth(pools: settings.pools)
         let count = world.places.count
         routes = Array(repeating: Array(repeating: Route(), count: count), count: hostCount)
         deadSince = Array(repeating: nil, count: count)

@@ -39,7 +39,7 @@ struct SimulatedChecks {
     mutating func pass(
         _ now: Duration,
         using random: inout SeededGenerator,
-        ask: (inout SeededGenerator) -> BackendWorld.Answer
+        ask: (inout SeededGenerator) -> BackendGroundTruth.Response
     ) -> Bool {
         if let due, due <= now {
             self.due = nil

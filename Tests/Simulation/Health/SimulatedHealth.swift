@@ -34,12 +34,12 @@ final class SimulatedHealth {
         let isPresent = !settings.formerHosts.contains(host)
         self.isPresent = isPresent
         let timing = settings.timing
-        backends = BackendWorld(pools: settings.pools).places.map { place in
+        backends = BackendGroundTruth(pools: settings.pools).places.map { place in
             CheckedBackend(
                 place,
                 verdict: isPresent
-                    ? ClusterVerdict(own: own, timing: timing, now: now)
-                    : FormerVerdict(own: own, timing: timing, now: now),
+                    ? ClusterHealthState(own: own, timing: timing, now: now)
+                    : LegacyHealthState(own: own, timing: timing, now: now),
                 alone: SimulatedChecks(settings, state: .unchecked, now: now, using: &random)
             )
         }
@@ -91,10 +91,10 @@ final class SimulatedHealth {
         }
     }
 
-    func hear(_ opinions: [Opinion], from member: String, now: Duration, using random: inout SeededGenerator) {
+    func hear(_ opinions: [HealthReport], from member: String, now: Duration, using random: inout SeededGenerator) {
         for opinion in opinions {
             guard let backend = backends.first(where: { $0.key == opinion.key }) else { continue }
-            let observation = ClusterVerdict.Observation(
+            let observation = ClusterHealthState.Observation(
                 isUp: opinion.isUp,
                 streak: Int(opinion.streak),
                 age: .milliseconds(Int64(opinion.ageMilliseconds)),
@@ -113,10 +113,10 @@ final class SimulatedHealth {
     }
 
     /// This node's health reports.
-    func opinions(now: Duration) -> [Opinion] {
+    func opinions(now: Duration) -> [HealthReport] {
         backends.compactMap { backend in
             backend.verdict.ownObservation(now: now).map {
-                Opinion(
+                HealthReport(
                     key: backend.key,
                     isUp: $0.isUp,
                     streak: UInt16(clamping: $0.streak),
@@ -130,7 +130,7 @@ final class SimulatedHealth {
     // MARK: Time
 
     /// Runs the checks, requests and timers that are due.
-    func pass(_ now: Duration, _ world: BackendWorld, using random: inout SeededGenerator) {
+    func pass(_ now: Duration, _ world: BackendGroundTruth, using random: inout SeededGenerator) {
         if now - passedAt > .milliseconds(500) { awakeSince = now }
         passedAt = now
         for backend in backends {
@@ -156,7 +156,7 @@ final class SimulatedHealth {
 
     private func review(_ now: Duration, _ random: inout SeededGenerator) {
         reviewAt = now + .milliseconds(250)
-        var members = FaultyMembers()
+        var members = FaultyMemberDetector()
         for backend in backends { backend.verdict.tell(&members) }
         guard members.names != faulty else { return }
         faulty = members.names
@@ -164,7 +164,7 @@ final class SimulatedHealth {
     }
 
     /// Sends a request to the pool's next up backend or, if there is none, to one that only peers marked down.
-    private func request(_ pool: Int, _ now: Duration, _ world: BackendWorld, _ random: inout SeededGenerator) {
+    private func request(_ pool: Int, _ now: Duration, _ world: BackendGroundTruth, _ random: inout SeededGenerator) {
         let backends = pools[pool]
         let isOut = isOut(backends)
         for _ in backends {
@@ -183,7 +183,7 @@ final class SimulatedHealth {
     private func isOut(_ pool: [CheckedBackend]) -> Bool { !pool.contains { $0.verdict.state == .up } }
 
     private func take(
-        _ change: ClusterVerdict.Change,
+        _ change: ClusterHealthState.Change,
         _ backend: CheckedBackend,
         _ now: Duration,
         _ random: inout SeededGenerator

@@ -5,7 +5,7 @@ import ApusConfiguration
 /// Tests based on this list therefore cover new keys automatically.
 package enum ConfigurationKeys {
     /// The values allowed at a key.
-    package struct Form: Sendable, Equatable {
+    package struct KeySchema: Sendable, Equatable {
         /// The keys allowed if the value is a mapping.
         package var keys: [String] = []
         /// The keys allowed in each named entry, as in `pools`.
@@ -27,7 +27,7 @@ package enum ConfigurationKeys {
     }
 
     /// A position in a YAML file: the surrounding text, its error path, and that path without names and indices.
-    private struct Place {
+    private struct ProbeLocation {
         var before = ""
         var after = ""
         var path = ""
@@ -37,8 +37,8 @@ package enum ConfigurationKeys {
             Self(
                 before: "\(self.before){\(key): ",
                 after: "}\(self.after)",
-                path: Draft.path(self.path, key),
-                form: Draft.path(self.form, key)
+                path: YAMLDraft.path(self.path, key),
+                form: YAMLDraft.path(self.form, key)
             )
         }
 
@@ -68,13 +68,13 @@ package enum ConfigurationKeys {
     /// The schema for each path.
     ///
     /// The empty path is the document root.
-    package static let forms: [String: Form] = {
-        var forms = ["": Form(keys: keys(at: Place()))]
-        var open = forms[""]?.keys.map { Place().key($0) } ?? []
+    package static let forms: [String: KeySchema] = {
+        var forms = ["": KeySchema(keys: keys(at: ProbeLocation()))]
+        var open = forms[""]?.keys.map { ProbeLocation().key($0) } ?? []
         while let place = open.popLast() {
             guard forms[place.form] == nil else { continue }
-            var form = Form(value: value(at: place))
-            for (way, below) in [(\Form.keys, place), (\.named, place.name), (\.listed, place.element)] {
+            var form = KeySchema(value: value(at: place))
+            for (way, below) in [(\KeySchema.keys, place), (\.named, place.name), (\.listed, place.element)] {
                 let found = keys(at: below)
                 form[keyPath: way] = found
                 open += found.map(below.key)
@@ -85,19 +85,19 @@ package enum ConfigurationKeys {
     }()
 
     /// The known keys of the mapping at a location; empty if no such mapping is allowed.
-    private static func keys(at place: Place) -> [String] {
+    private static func keys(at place: ProbeLocation) -> [String] {
         place.errors(with: "{\(self.unknown): 1}").lazy.compactMap { error in
-            guard error.path == Draft.path(place.path, self.unknown),
-                case .keys(let keys, isUnknown: true) = Wish(error.message), !keys.isEmpty
+            guard error.path == YAMLDraft.path(place.path, self.unknown),
+                case .keys(let keys, isUnknown: true) = RepairHint(error.message), !keys.isEmpty
             else { return nil }
             return keys
         }.first ?? []
     }
 
     /// The expected value type; nil if it is unknown or a mapping with known keys.
-    private static func value(at place: Place, depth: Int = 0) -> Value? {
+    private static func value(at place: ProbeLocation, depth: Int = 0) -> Value? {
         guard depth < 4, let error = place.errors(with: "~").first(where: { $0.path == place.path }) else { return nil }
-        switch Wish(error.message) {
+        switch RepairHint(error.message) {
         case .value(let words): return .single(words)
         case .list: return .list(self.value(at: place.element, depth: depth + 1))
         case .names: return .names(self.value(at: place.name, depth: depth + 1))

@@ -1,24 +1,24 @@
 /// An editable configuration tree that can be serialized as YAML.
-package indirect enum Draft: Sendable, Equatable {
+package indirect enum YAMLDraft: Sendable, Equatable {
     /// A key with its value.
     package struct Entry: Sendable, Equatable {
         package var key: String
-        package var value: Draft
+        package var value: YAMLDraft
     }
 
     /// A scalar.
     case text(String)
     /// A scalar that is always quoted, so that it is not read as a number.
     case quoted(String)
-    case list([Draft])
+    case list([YAMLDraft])
     /// An ordered mapping.
     case mapping([Entry])
 
     /// A null value, which makes the parser report the expected type.
-    package static let nothing = Draft.text("~")
+    package static let nothing = YAMLDraft.text("~")
 
     /// A mapping of some keys and values.
-    package static func keys(_ entries: KeyValuePairs<String, Draft>) -> Draft {
+    package static func keys(_ entries: KeyValuePairs<String, YAMLDraft>) -> YAMLDraft {
         .mapping(entries.map { Entry(key: $0.key, value: $0.value) })
     }
 
@@ -28,8 +28,8 @@ package indirect enum Draft: Sendable, Equatable {
     package static func path(_ path: String, _ key: String) -> String { path.isEmpty ? key : "\(path).\(key)" }
 
     /// The node at an error path, if any.
-    package subscript(path: String) -> Draft? {
-        var found: Draft?
+    package subscript(path: String) -> YAMLDraft? {
+        var found: YAMLDraft?
         _ = self.changed(at: path, from: "") { draft in
             found = draft
             return draft
@@ -41,7 +41,7 @@ package indirect enum Draft: Sendable, Equatable {
     ///
     /// Returns false if there is none.
     @discardableResult
-    package mutating func change(at path: String, _ body: (Draft) -> Draft?) -> Bool {
+    package mutating func change(at path: String, _ body: (YAMLDraft) -> YAMLDraft?) -> Bool {
         switch self.changed(at: path, from: "", body) {
         case .elsewhere: return false
         case .removed: self = .mapping([])
@@ -83,7 +83,7 @@ package indirect enum Draft: Sendable, Equatable {
     }
 
     /// Calls a closure with everything in the tree, each with its path.
-    package func visit(at path: String = "", _ body: (String, Draft) -> Void) {
+    package func visit(at path: String = "", _ body: (String, YAMLDraft) -> Void) {
         body(path, self)
         switch self {
         case .text, .quoted: break
@@ -97,10 +97,10 @@ package indirect enum Draft: Sendable, Equatable {
     private enum Change {
         case elsewhere
         case removed
-        case changed(Draft)
+        case changed(YAMLDraft)
     }
 
-    private func changed(at path: String, from place: String, _ body: (Draft) -> Draft?) -> Change {
+    private func changed(at path: String, from place: String, _ body: (YAMLDraft) -> YAMLDraft?) -> Change {
         if path == place { return body(self).map(Change.changed) ?? .removed }
         guard path.hasPrefix(place) else { return .elsewhere }
         switch self {

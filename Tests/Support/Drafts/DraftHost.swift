@@ -2,7 +2,7 @@ import ApusConfiguration
 import Glibc
 
 /// The only addresses, files and programs that random configurations may refer to.
-package struct DraftHost: Sendable {
+package struct FuzzEnvironment: Sendable {
     /// Names of listeners.
     package var listeners = ["web", "side"]
     /// The listener addresses, with ephemeral ports.
@@ -35,7 +35,7 @@ package struct DraftHost: Sendable {
     package static let passwords = ["u": "p", "v": "q"]
 
     private static let files = [
-        "users": DraftHost.passwords.sorted { $0.key < $1.key }.map { "\($0.key):{PLAIN}\($0.value)\n" }.joined(),
+        "users": FuzzEnvironment.passwords.sorted { $0.key < $1.key }.map { "\($0.key):{PLAIN}\($0.value)\n" }.joined(),
         "page.html": "<p>${status} ${phrase} ${header:x-a|none} ${path}</p>\n",
         "page.json": #"{"status": ${status}, "why": "${reason}", "user": "${cookie:user}"}"#,
         "page.txt": "${status} ${request_id} ${query:a}\n",
@@ -48,10 +48,10 @@ package struct DraftHost: Sendable {
 
     private func write(_ text: String, to name: String) throws {
         guard let file = fopen("\(self.folder)/\(name)", "w") else {
-            throw DraftFailure(text: "\(name): errno \(errno)")
+            throw ConfigurationGeneratorError(text: "\(name): errno \(errno)")
         }
         defer { fclose(file) }
-        guard fputs(text, file) >= 0 else { throw DraftFailure(text: "\(name): errno \(errno)") }
+        guard fputs(text, file) >= 0 else { throw ConfigurationGeneratorError(text: "\(name): errno \(errno)") }
     }
 
     /// Validates a referenced file.
@@ -73,7 +73,7 @@ package struct DraftHost: Sendable {
 }
 
 /// The reason no configuration could be generated.
-package struct DraftFailure: Error, CustomStringConvertible {
+package struct ConfigurationGeneratorError: Error, CustomStringConvertible {
     let text: String
     package var description: String { self.text }
 }

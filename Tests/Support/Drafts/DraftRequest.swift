@@ -3,15 +3,15 @@ import Base
 import HTTPWire
 
 /// A random request aimed at a configuration's routes.
-package struct DraftRequest: Sendable {
-    package typealias Field = (name: String, value: String)
+package struct RandomRequest: Sendable {
+    package typealias Header = (name: String, value: String)
 
     package var method = "GET"
     /// Path and query.
     package var target = "/"
     package var host = "a.test"
     /// The headers that are the same in HTTP/1.1 and HTTP/2.
-    package var fields: [Field] = []
+    package var fields: [Header] = []
     package var body: String?
     /// The requested upgrade protocol, if any.
     package var upgrade: String?
@@ -20,9 +20,9 @@ package struct DraftRequest: Sendable {
     private var cookies: [String] = []
 
     /// Generates a request that usually matches one of the listener's routes.
-    package init(for listener: Listener, _ maker: inout InputMaker) {
-        self.target = Words.path(&maker)
-        self.host = maker.element(Words.hosts)
+    package init(for listener: Listener, _ maker: inout FuzzInputGenerator) {
+        self.target = FuzzVocabulary.path(&maker)
+        self.host = maker.element(FuzzVocabulary.hosts)
         if let route = listener.routes.isEmpty ? nil : maker.element(listener.routes) {
             self.fit(route, &maker)
             if maker.chance(85) { self.prove(route, &maker) }
@@ -41,12 +41,12 @@ package struct DraftRequest: Sendable {
 
     // MARK: Conditions
 
-    private mutating func fit(_ route: Route, _ maker: inout InputMaker) {
+    private mutating func fit(_ route: Route, _ maker: inout FuzzInputGenerator) {
         let match = route.match
         switch match.path {
         case .exact(let path): self.target = path
-        case .prefix(let path): self.target = maker.chance(50) ? path : (path == "/" ? "" : path) + Words.path(&maker)
-        case .regex(let expression): self.target = Expressions.match(expression, &maker)
+        case .prefix(let path): self.target = maker.chance(50) ? path : (path == "/" ? "" : path) + FuzzVocabulary.path(&maker)
+        case .regex(let expression): self.target = RandomRegex.match(expression, &maker)
         case nil: break
         }
         if !self.target.hasPrefix("/") { self.target = "/\(self.target)" }
@@ -69,21 +69,21 @@ package struct DraftRequest: Sendable {
     }
 
     /// A value that satisfies a condition; nil if it must be absent.
-    private static func text(_ value: Route.Value, _ maker: inout InputMaker) -> String? {
+    private static func text(_ value: Route.Value, _ maker: inout FuzzInputGenerator) -> String? {
         switch value {
         case .exact(let text): text
-        case .prefix(let text): text + maker.element(Words.segments)
-        case .regex(let expression): Expressions.match(expression, &maker)
-        case .present(let isPresent): isPresent ? maker.element(Words.segments) : nil
+        case .prefix(let text): text + maker.element(FuzzVocabulary.segments)
+        case .regex(let expression): RandomRegex.match(expression, &maker)
+        case .present(let isPresent): isPresent ? maker.element(FuzzVocabulary.segments) : nil
         }
     }
 
-    private mutating func fit(_ body: Route.Body, _ maker: inout InputMaker) {
+    private mutating func fit(_ body: Route.Body, _ maker: inout FuzzInputGenerator) {
         if ["GET", "HEAD"].contains(self.method) { self.method = "POST" }
         let value: String =
             switch body.test {
             case .text(let text), .literal(let text), .prefix(let text): text
-            case .regex(let expression): Expressions.match(expression, &maker)
+            case .regex(let expression): RandomRegex.match(expression, &maker)
             case .present: "a"
             }
         switch body.place {
@@ -103,28 +103,28 @@ package struct DraftRequest: Sendable {
     // MARK: The client
 
     /// Adds Basic credentials, which are usually correct.
-    private mutating func prove(_ route: Route, _ maker: inout InputMaker) {
+    private mutating func prove(_ route: Route, _ maker: inout FuzzInputGenerator) {
         guard case .password(let passwords)? = route.authentication else { return }
-        let known = passwords.file == nil ? passwords.users.mapValues { _ in "p" } : DraftHost.passwords
+        let known = passwords.file == nil ? passwords.users.mapValues { _ in "p" } : FuzzEnvironment.passwords
         guard let user = known.keys.sorted().first, let password = known[user] else { return }
         let proof = "\(user):\(maker.chance(90) ? password : "x")"
         let code = Base64.text(of: Array(proof.utf8))
         self.fields.append(("authorization", "Basic \(code)"))
     }
 
-    private mutating func ask(_ upgrades: [String], _ maker: inout InputMaker) {
+    private mutating func ask(_ upgrades: [String], _ maker: inout FuzzInputGenerator) {
         guard !upgrades.isEmpty, self.body == nil, self.method == "GET", maker.chance(8) else { return }
         self.upgrade = maker.element(upgrades)
     }
 
     /// Adds a random mix of common and rare features.
-    private mutating func addOthers(_ maker: inout InputMaker) {
+    private mutating func addOthers(_ maker: inout FuzzInputGenerator) {
         if maker.chance(30) {
             self.fields.append(
-                (maker.element(Words.names.filter { $0 != "cookie" }), maker.element(["a", "b", "1", "*/*"]))
+                (maker.element(FuzzVocabulary.names.filter { $0 != "cookie" }), maker.element(["a", "b", "1", "*/*"]))
             )
         }
-        if maker.chance(20) { self.cookies.append("\(maker.element(Words.names))=\(maker.element(Words.segments))") }
+        if maker.chance(20) { self.cookies.append("\(maker.element(FuzzVocabulary.names))=\(maker.element(FuzzVocabulary.segments))") }
         if maker.chance(30) { self.query.append(maker.element(["a=1", "user=a%2Fb", "b", "x-a=%zz", "a=b&a=c"])) }
         if maker.chance(25) {
             self.fields.append(("accept-encoding", maker.element(["gzip", "zstd, gzip;q=0.5", "*", "identity"])))
@@ -146,8 +146,8 @@ package struct DraftRequest: Sendable {
     // MARK: On the wire
 
     /// The request's HTTP/2 header section.
-    package var section: Fields {
-        var fields = Fields([
+    package var section: TestHeaderList {
+        var fields = TestHeaderList([
             (":method", self.method), (":scheme", "http"), (":authority", self.host), (":path", self.target),
         ])
         for field in self.fields { fields.add(name: field.name, value: field.value) }

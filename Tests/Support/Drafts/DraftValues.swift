@@ -1,14 +1,14 @@
 /// Generates values of the type that the parser expects: mostly valid, and often at a boundary.
-struct DraftValues {
-    let host: DraftHost
+struct RandomValueGenerator {
+    let host: FuzzEnvironment
     /// The maps that templates may reference.
     var maps: [String] = []
 
     /// A value for `path` that fits an error's description; nil if the environment has none.
-    func value(for words: String, at path: String, _ maker: inout InputMaker) -> Draft? {
+    func value(for words: String, at path: String, _ maker: inout FuzzInputGenerator) -> YAMLDraft? {
         if words.hasPrefix("/") || words.hasPrefix("{") { return .text(words) }
         if let known = Self.kinds.first(where: { words.contains($0.sign) }) {
-            return known.make(self, &maker).map(Draft.text)
+            return known.make(self, &maker).map(YAMLDraft.text)
         }
         if let number = self.number(words, &maker) { return .text(number) }
         let examples = Self.examples(of: words)
@@ -21,18 +21,18 @@ struct DraftValues {
     /// Value generators, keyed by a phrase in the error message.
     ///
     /// The first match is used.
-    private static let kinds: [(sign: String, make: @Sendable (Self, inout InputMaker) -> String?)] = [
+    private static let kinds: [(sign: String, make: @Sendable (Self, inout FuzzInputGenerator) -> String?)] = [
         ("the absolute path of a program", { _, _ in "/bin/true" }),
         ("the absolute path of", { $0.file(&$1) }),
-        ("regular expression", { $1.chance(50) ? Expressions.path(&$1) : Expressions.value(&$1) }),
+        ("regular expression", { $1.chance(50) ? RandomRegex.path(&$1) : RandomRegex.value(&$1) }),
         ("a path", { $0.path(&$1) }),
-        ("a URL", { $1.chance(50) || $0.host.urls.isEmpty ? Words.path(&$1) : $1.element($0.host.urls) }),
+        ("a URL", { $1.chance(50) || $0.host.urls.isEmpty ? FuzzVocabulary.path(&$1) : $1.element($0.host.urls) }),
         ("the URL", { $0.host.urls.isEmpty ? nil : $1.element($0.host.urls) }),
         ("HOST:PORT", { $1.element($0.host.backends) }),
         ("an IP address with a port", { $1.element($0.host.listening) }),
         ("the IP address", { _, _ in nil }),
         ("a network", { $1.element(["192.0.2.0/24", "192.0.2.1", "127.0.0.0/8", "0.0.0.0/0", "::/0", "unix"]) }),
-        ("a host", { $1.element(Words.hosts + ["*.test", "a.test:8080", $0.template(&$1)]) }),
+        ("a host", { $1.element(FuzzVocabulary.hosts + ["*.test", "a.test:8080", $0.template(&$1)]) }),
         ("a domain", { $1.element(["test", "a.test", $0.template(&$1)]) }),
         ("client_ip, path", { $1.element(["client_ip", "path", $0.template(&$1)]) }),
         ("a template with a variable", { $0.template(&$1) }),
@@ -44,11 +44,11 @@ struct DraftValues {
             { $1.element(["a", "b", "c", $0.maps.isEmpty ? "a" : "${map:\($1.element($0.maps))}"]) }
         ),
         ("the name of a listener", { $1.element($0.host.listeners) }),
-        ("a header name", { $1.element(Words.names) }),
+        ("a header name", { $1.element(FuzzVocabulary.names) }),
         ("maps are", { $1.element($0.maps + ["m"]) }),
-        ("letters, digits", { $1.element(Words.segments) }),
-        ("a name of letters", { $1.element(Words.names) }),
-        ("a cookie", { $1.element(Words.names) }),
+        ("letters, digits", { $1.element(FuzzVocabulary.segments) }),
+        ("a name of letters", { $1.element(FuzzVocabulary.names) }),
+        ("a cookie", { $1.element(FuzzVocabulary.names) }),
         ("a media type", { $1.element(["text/*", "text/plain", "*/*", "application/json"]) }),
         ("a rate of 0% to 100%", { $1.element(["0%", "100%", "0.1%", "50%"]) }),
         ("a status 400 to 599", { $1.element(["503", "404", "4xx", "5xx", "400", "599"]) }),
@@ -61,17 +61,17 @@ struct DraftValues {
     /// An existing or new file.
     ///
     /// Validation later reports which one is needed.
-    private func file(_ maker: inout InputMaker) -> String {
+    private func file(_ maker: inout FuzzInputGenerator) -> String {
         "\(self.host.folder)/\(maker.element(["page.html", "page.json", "page.txt", "exact", "new"]))"
     }
 
-    private func path(_ maker: inout InputMaker) -> String {
-        maker.chance(40) ? "/\(self.template(&maker))" : Words.path(&maker)
+    private func path(_ maker: inout FuzzInputGenerator) -> String {
+        maker.chance(40) ? "/\(self.template(&maker))" : FuzzVocabulary.path(&maker)
     }
 
     /// An arbitrary string.
-    func text(_ maker: inout InputMaker) -> String {
-        maker.chance(45) ? self.template(&maker) : maker.element(Words.values + Words.segments)
+    func text(_ maker: inout FuzzInputGenerator) -> String {
+        maker.chance(45) ? self.template(&maker) : maker.element(FuzzVocabulary.values + FuzzVocabulary.segments)
     }
 
     // MARK: Request variables
@@ -80,12 +80,12 @@ struct DraftValues {
     private static let names = ConfigurationKeys.names(in: #"{maps: {m: {key: "${zzzzqqqq}"}}}"#)
     private static let logNames = ConfigurationKeys.names(in: #"{log: {access: {to: "off", format: "${zzzzqqqq}"}}}"#)
 
-    private func template(_ maker: inout InputMaker) -> String { self.template(of: Self.names, &maker) }
+    private func template(_ maker: inout FuzzInputGenerator) -> String { self.template(of: Self.names, &maker) }
 
-    private func logTemplate(_ maker: inout InputMaker) -> String { self.template(of: Self.logNames, &maker) }
+    private func logTemplate(_ maker: inout FuzzInputGenerator) -> String { self.template(of: Self.logNames, &maker) }
 
     /// A template with one or more variables, some with defaults.
-    private func template(of names: [String], _ maker: inout InputMaker) -> String {
+    private func template(of names: [String], _ maker: inout FuzzInputGenerator) -> String {
         (0...maker.below(3)).map { _ in
             let literal = maker.chance(40) ? maker.element(["-", "/", ".", "a"]) : ""
             guard maker.chance(60) else { return "\(literal)${\(1 + maker.below(4))}" }
@@ -93,16 +93,16 @@ struct DraftValues {
             if name.hasPrefix("map:") {
                 name = self.maps.isEmpty ? "path" : "map:\(maker.element(self.maps))"
             } else if let colon = name.firstIndex(of: ":") {
-                name = "\(name[...colon])\(maker.element(Words.names))"
+                name = "\(name[...colon])\(maker.element(FuzzVocabulary.names))"
             }
-            return "\(literal)${\(name)\(maker.chance(30) ? "|\(maker.element(Words.segments))" : "")}"
+            return "\(literal)${\(name)\(maker.chance(30) ? "|\(maker.element(FuzzVocabulary.segments))" : "")}"
         }.joined()
     }
 
     // MARK: Numbers and words
 
     /// A number, duration or size within the described range, often at a boundary; nil for other types.
-    private func number(_ words: String, _ maker: inout InputMaker) -> String? {
+    private func number(_ words: String, _ maker: inout FuzzInputGenerator) -> String? {
         if words.hasPrefix("a duration") {
             // The last value exceeds every limit, which makes the parser report the range.
             return maker.element(self.host.durations ?? ["10ms", "100ms", "1s", "5s", "1m", "0", "1h", "99999d"])

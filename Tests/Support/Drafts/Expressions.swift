@@ -1,7 +1,7 @@
 /// Generates random regexes and strings that match them.
-package enum Expressions {
+package enum RandomRegex {
     /// A path regex, which may have optional groups.
-    static func path(_ maker: inout InputMaker) -> String {
+    static func path(_ maker: inout FuzzInputGenerator) -> String {
         (0...maker.below(3)).map { _ in
             let part = "/" + self.part(&maker)
             return maker.chance(40) ? "(\(part))" + maker.element(["?", "*", "", "{0,2}"]) : part
@@ -9,13 +9,13 @@ package enum Expressions {
     }
 
     /// A regex for any other value.
-    static func value(_ maker: inout InputMaker) -> String {
+    static func value(_ maker: inout FuzzInputGenerator) -> String {
         maker.chance(20) ? "(?i)\(self.part(&maker))" : self.part(&maker) + (maker.chance(30) ? self.part(&maker) : "")
     }
 
-    private static func part(_ maker: inout InputMaker) -> String {
-        let word = maker.element(Words.segments)
-        let other = maker.element(Words.segments)
+    private static func part(_ maker: inout FuzzInputGenerator) -> String {
+        let word = maker.element(FuzzVocabulary.segments)
+        let other = maker.element(FuzzVocabulary.segments)
         return maker.element([
             word, "(\(word)|\(other))", "(\(word))?\(other)", "(?:(\(word))|(\(other)))", "([a-z]+)", "[0-9]{1,3}",
             "(.*)",
@@ -26,12 +26,12 @@ package enum Expressions {
     /// A string that matches a generated regex.
     ///
     /// Other regexes are handled on a best-effort basis.
-    package static func match(_ expression: String, _ maker: inout InputMaker) -> String {
+    package static func match(_ expression: String, _ maker: inout FuzzInputGenerator) -> String {
         var rest = expression.replacing("(?i)", with: "")[...]
         return self.alternatives(&rest, &maker)
     }
 
-    private static func alternatives(_ rest: inout Substring, _ maker: inout InputMaker) -> String {
+    private static func alternatives(_ rest: inout Substring, _ maker: inout FuzzInputGenerator) -> String {
         var texts = [self.sequence(&rest, &maker)]
         while rest.first == "|" {
             rest.removeFirst()
@@ -40,7 +40,7 @@ package enum Expressions {
         return maker.element(texts)
     }
 
-    private static func sequence(_ rest: inout Substring, _ maker: inout InputMaker) -> String {
+    private static func sequence(_ rest: inout Substring, _ maker: inout FuzzInputGenerator) -> String {
         var text = ""
         while let next = rest.first, next != "|", next != ")" {
             let before = rest
@@ -59,7 +59,7 @@ package enum Expressions {
         return text
     }
 
-    private static func atom(_ rest: inout Substring, _ maker: inout InputMaker) -> String {
+    private static func atom(_ rest: inout Substring, _ maker: inout FuzzInputGenerator) -> String {
         let first = rest.removeFirst()
         switch first {
         case "(":

@@ -1,5 +1,5 @@
 /// A random backend response: usually normal, but sometimes invalid, slow or unusual.
-package struct OddAnswer {
+package struct RandomResponse {
     /// The fate of the connection after the response.
     package enum End: Sendable {
         /// The connection stays open.
@@ -36,7 +36,7 @@ package struct OddAnswer {
         "x-b: \(String(repeating: "b", count: 5_000))\r\n",
     ]
 
-    package static func made(to method: String, _ maker: inout InputMaker) -> Self {
+    package static func made(to method: String, _ maker: inout FuzzInputGenerator) -> Self {
         let status =
             maker.chance(75)
             ? "200 OK"

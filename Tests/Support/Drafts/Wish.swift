@@ -1,5 +1,5 @@
 /// The repair that a parser error suggests.
-enum Wish: Equatable {
+enum RepairHint: Equatable {
     /// Use a mapping with these keys, or replace an unknown key with one of them.
     case keys([String], isUnknown: Bool)
     /// Use a mapping with user-chosen names as keys.

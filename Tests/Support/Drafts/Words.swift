@@ -1,5 +1,5 @@
 /// A small vocabulary shared by random configurations and requests, so that they often match.
-package enum Words {
+package enum FuzzVocabulary {
     /// Segments of paths.
     package static let segments = ["a", "b", "api", "v1", "shop"]
     /// Request hosts, which are never resolved.
@@ -10,12 +10,12 @@ package enum Words {
     package static let values = ["a", "b", "1", "yes", "a b", "x/y", "%2e", "é", ""]
     /// Mapping keys that match the values above, or classes of them.
     static let keys =
-        Words.names + Words.hosts + [
+        FuzzVocabulary.names + FuzzVocabulary.hosts + [
             "/a", "/api", "503", "404", "5xx", "4xx", "192.0.2.0/24", "unix", "a", "b", "u", "*.test",
         ]
 
     /// A random path.
-    package static func path(_ maker: inout InputMaker) -> String {
+    package static func path(_ maker: inout FuzzInputGenerator) -> String {
         maker.chance(10) ? "/" : (0...maker.below(3)).map { _ in "/" + maker.element(self.segments) }.joined()
     }
 }

@@ -1,33 +1,33 @@
 import CNGHTTP2
 
 /// An ordered list of HTTP/2 headers.
-package struct Fields: Sendable, Equatable, Sequence, ExpressibleByDictionaryLiteral {
+package struct TestHeaderList: Sendable, Equatable, Sequence, ExpressibleByDictionaryLiteral {
     /// One header.
     ///
     /// Invalid UTF-8 is decoded as ISO 8859-1.
-    package struct Field: Sendable, Equatable {
+    package struct Header: Sendable, Equatable {
         package var name: String
         package var value: String
     }
 
-    private var fields: [Field] = []
+    private var fields: [Header] = []
 
     package init(_ fields: [(String, String)] = []) {
-        self.fields = fields.map { Field(name: $0.0, value: $0.1) }
+        self.fields = fields.map { Header(name: $0.0, value: $0.1) }
     }
 
     package init(dictionaryLiteral elements: (String, String)...) { self.init(elements) }
 
     package var count: Int { self.fields.count }
 
-    package func makeIterator() -> IndexingIterator<[Field]> { self.fields.makeIterator() }
+    package func makeIterator() -> IndexingIterator<[Header]> { self.fields.makeIterator() }
 
     /// The first value of the named header.
     package func first(name: String) -> String? { self.fields.first { $0.name == name }?.value }
 
     package func contains(name: String) -> Bool { self.first(name: name) != nil }
 
-    package mutating func add(name: String, value: String) { self.fields.append(Field(name: name, value: value)) }
+    package mutating func add(name: String, value: String) { self.fields.append(Header(name: name, value: value)) }
 
     /// The uncompressed HPACK block (RFC 7541 section 6.2.2).
     package var block: [UInt8] {
@@ -47,7 +47,7 @@ package struct Fields: Sendable, Equatable, Sequence, ExpressibleByDictionaryLit
 }
 
 /// Decodes the header blocks of one direction of a connection.
-package final class FieldDecoder {
+package final class TestHPACKDecoder {
     /// The header block is invalid.
     package struct Failure: Error {}
 
@@ -64,8 +64,8 @@ package final class FieldDecoder {
     package func limitTable(to size: Int) { nghttp2_hd_inflate_change_table_size(self.inflater, size) }
 
     /// Decodes a complete header block.
-    package func decode(_ block: [UInt8]) throws -> Fields {
-        var fields = Fields()
+    package func decode(_ block: [UInt8]) throws -> TestHeaderList {
+        var fields = TestHeaderList()
         var rest = block[...]
         while true {
             var (field, flags) = (nghttp2_nv(), Int32(0))

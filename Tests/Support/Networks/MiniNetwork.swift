@@ -2,15 +2,15 @@ import Base
 package import Gossip
 
 /// Runs several gossip state machines on a virtual clock and network.
-package struct MiniNetwork {
-    private struct Happening {
+package struct GossipTestNetwork {
+    private struct ScheduledAction {
         var at: Duration
         var order: Int
         var node: Int
-        var what: What
+        var what: Action
     }
 
-    private enum What {
+    private enum Action {
         case event(GossipEvent)
         case wake(Int)
         case load
@@ -28,7 +28,7 @@ package struct MiniNetwork {
         /// The in-flight request counts received, by member.
         package var loads: [MemberIdentity: [BackendKey: UInt32]] = [:]
         /// The backend health reports received, by member.
-        package var opinions: [MemberIdentity: [BackendKey: Opinion]] = [:]
+        package var opinions: [MemberIdentity: [BackendKey: HealthReport]] = [:]
         /// Whether the node is running.
         package var isUp = true
         /// The node processes nothing until this time.
@@ -38,15 +38,15 @@ package struct MiniNetwork {
         /// The load that the node reports.
         package var report = LoadReport()
         /// All notes that the node emitted.
-        package var notes: [GossipNote] = []
+        package var notes: [GossipLogEvent] = []
         /// The node's lifecycle effects, in order.
         package var effects: [GossipEffect] = []
         /// The most recently persisted overrides.
-        package var kept: [Decision] = []
+        package var kept: [BackendOverride] = []
         /// The added backends in the latest view.
-        package var additions: [Decision] { (view?.decisions ?? []).filter { $0.kind == .addition } }
+        package var additions: [BackendOverride] { (view?.decisions ?? []).filter { $0.kind == .addition } }
         /// The results of the node's network path surveys.
-        package var findings: [PathFindings] = []
+        package var findings: [ConnectivitySurveyResult] = []
         /// The generation of the active timer.
         fileprivate var wake = 0
     }
@@ -71,7 +71,7 @@ package struct MiniNetwork {
     package var sentBy: [Int: Int] = [:]
     /// The interval between load reports; nil disables them.
     package var loadInterval: Duration? = .milliseconds(100)
-    private var queue: [Happening] = []
+    private var queue: [ScheduledAction] = []
     private var places: [PeerAddress: [Int]] = [:]
     private var order = 0
     private var random: SeededGenerator
@@ -95,7 +95,7 @@ package struct MiniNetwork {
         epoch: UInt64? = nil,
         at place: Int? = nil,
         settings: GossipSettings = GossipSettings(),
-        restored: [Decision] = []
+        restored: [BackendOverride] = []
     ) -> Int {
         let index = nodes.count
         let identity = MemberIdentity(name: name, epoch: epoch ?? wall)
@@ -103,7 +103,7 @@ package struct MiniNetwork {
         let machine = GossipMachine(
             own: identity,
             address: address,
-            facts: NodeFacts(host: name),
+            facts: MemberMetadata(host: name),
             settings: settings,
             seed: random.next()
         )
@@ -132,7 +132,7 @@ package struct MiniNetwork {
     }
 
     /// Runs until a condition holds and returns the elapsed time; nil on timeout.
-    package mutating func run(atMost duration: Duration, until isSo: (MiniNetwork) -> Bool) -> Duration? {
+    package mutating func run(atMost duration: Duration, until isSo: (GossipTestNetwork) -> Bool) -> Duration? {
         let start = now
         while now - start < duration {
             if isSo(self) { return now - start }
@@ -145,11 +145,11 @@ package struct MiniNetwork {
     package mutating func deliver(_ event: GossipEvent, to index: Int) {
         guard nodes[index].isUp else { return }
         if nodes[index].isPausedUntil > now { return push(at: nodes[index].isPausedUntil, index, .event(event)) }
-        let moment = GossipMoment(monotonic: now, wallMilliseconds: wall)
+        let moment = GossipTime(monotonic: now, wallMilliseconds: wall)
         perform(nodes[index].machine.step(now: moment, event: event), of: index)
     }
 
-    private mutating func perform(_ happening: Happening) {
+    private mutating func perform(_ happening: ScheduledAction) {
         let index = happening.node
         guard nodes[index].isUp else { return }
         if nodes[index].isPausedUntil > now {
@@ -162,7 +162,7 @@ package struct MiniNetwork {
             deliver(.load(nodes[index].report), to: index)
             if let loadInterval { push(at: now + loadInterval, index, .load) }
         case .request(let request, let from, let id):
-            let moment = GossipMoment(monotonic: now, wallMilliseconds: wall)
+            let moment = GossipTime(monotonic: now, wallMilliseconds: wall)
             let (answer, effects) = nodes[index].machine.answer(
                 now: moment,
                 request: request,
@@ -236,9 +236,9 @@ package struct MiniNetwork {
 
     private mutating func delay() -> Duration { .microseconds(200 + random.below(4_800)) }
 
-    private mutating func push(at: Duration, _ node: Int, _ what: What) {
+    private mutating func push(at: Duration, _ node: Int, _ what: Action) {
         order += 1
-        queue.append(Happening(at: at, order: order, node: node, what: what))
+        queue.append(ScheduledAction(at: at, order: order, node: node, what: what))
         var child = queue.count - 1
         while child > 0, isBefore(child, (child - 1) / 2) {
             queue.swapAt(child, (child - 1) / 2)
@@ -266,7 +266,7 @@ package struct MiniNetwork {
     }
 }
 
-extension MiniNetwork {
+extension GossipTestNetwork {
     /// The state of a member as a node sees it.
     package func state(of name: String, at index: Int) -> MemberState? {
         nodes[index].view?.members.first { $0.identity.name == name }?.state

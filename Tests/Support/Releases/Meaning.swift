@@ -2,7 +2,7 @@
 ///
 /// Paths consist of property and case names. When renaming one, update the recorded paths too, but not the text after
 /// the colon.
-package enum Meaning {
+package enum ValueSnapshot {
     /// One line per leaf value.
     package static func lines(of value: Any, at path: String) -> [String] {
         if let duration = value as? Duration { return ["\(path): \(duration)"] }

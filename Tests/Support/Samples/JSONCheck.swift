@@ -1,5 +1,5 @@
 /// A strict parser for a flat JSON object (RFC 8259) whose values are only strings, numbers and `true`.
-package enum JSONCheck {
+package enum FlatJSONParser {
     package enum Value: Equatable {
         case string(String)
         case number(Double)

@@ -1,7 +1,7 @@
 import Glibc
 
 /// A temporary directory that is removed with its files on deinit.
-package final class TemporaryFolder {
+package final class TemporaryDirectory {
     package let path: String
 
     private struct Failure: Error { let errno: CInt }

@@ -1,5 +1,5 @@
 /// Generates random test inputs, reproducibly on every platform (SplitMix64).
-package struct InputMaker: RandomNumberGenerator {
+package struct FuzzInputGenerator: RandomNumberGenerator {
     package let seed: UInt64
     private var state: UInt64
 

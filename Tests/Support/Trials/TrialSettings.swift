@@ -7,7 +7,7 @@ import Darwin
 #endif
 
 /// Fuzz test settings from the environment.
-enum TrialSettings {
+enum FuzzSettings {
     /// The duration of each test in a long run; nil for a normal run.
     static let time: Duration? = number("APUS_LONG_SECONDS").map { .seconds(Int64(clamping: $0)) }
     /// The single seed to replay, if any.
@@ -25,7 +25,7 @@ enum TrialSettings {
 }
 
 /// Prints the seed of the input that was being tried when the process crashed.
-struct CrashNote {
+struct CrashSeedReporter {
     /// Never freed: a thread may still point to it when its test is over.
     private let text: UnsafeMutableBufferPointer<UInt8>
     /// Digits of the largest seed, and the line feed.
@@ -63,12 +63,12 @@ struct CrashNote {
 
     /// Whether crashes are reported; not when a single seed is repeated, so that the runtime's own report is seen.
     private static let isWatching: Bool = {
-        guard TrialSettings.seed == nil else { return false }
+        guard FuzzSettings.seed == nil else { return false }
         _ = Self.key
         for number in [SIGILL, SIGTRAP, SIGSEGV, SIGBUS, SIGFPE, SIGABRT] {
             signal(number) { number in
-                if let note = pthread_getspecific(CrashNote.key).map(UnsafeRawPointer.init)
-                    ?? UnsafeRawPointer(bitPattern: CrashNote.latest.load(ordering: .relaxed))
+                if let note = pthread_getspecific(CrashSeedReporter.key).map(UnsafeRawPointer.init)
+                    ?? UnsafeRawPointer(bitPattern: CrashSeedReporter.latest.load(ordering: .relaxed))
                 {
                     _ = write(2, note, strlen(note.assumingMemoryBound(to: CChar.self)))
                 }

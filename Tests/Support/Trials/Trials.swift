@@ -14,22 +14,22 @@ package func tryInputs(
     _ count: UInt64,
     file: String = #fileID,
     function: String = #function,
-    _ property: (inout InputMaker) async throws -> Void
+    _ property: (inout FuzzInputGenerator) async throws -> Void
 ) async throws {
     let name = "\(file) \(function)"
-    let note = CrashNote(name)
+    let note = CrashSeedReporter(name)
     func attempt(_ seed: UInt64) async throws {
-        var maker = InputMaker(seed: seed)
+        var maker = FuzzInputGenerator(seed: seed)
         note.begin(seed)
         defer { note.end() }
         do {
             try await property(&maker)
         } catch {
-            throw FailedTrial(name: name, seed: seed, reason: "\(error)".prefix(200))
+            throw FuzzFailure(name: name, seed: seed, reason: "\(error)".prefix(200))
         }
     }
-    if let seed = TrialSettings.seed { return try await attempt(seed) }
-    guard let time = TrialSettings.time else {
+    if let seed = FuzzSettings.seed { return try await attempt(seed) }
+    guard let time = FuzzSettings.time else {
         for seed in 0..<count { try await attempt(seed) }
         return
     }
@@ -52,13 +52,13 @@ package func tryInputs(
         turn = clock.now
         before = turn
     }
-    TrialSettings.tell(
+    FuzzSettings.tell(
         "\(name): \(tried) inputs in \(before - start); the slowest took \(slowest), seed \(slowestSeed)"
     )
 }
 
 /// An input for which a property does not hold.
-package struct FailedTrial: Error, CustomStringConvertible {
+package struct FuzzFailure: Error, CustomStringConvertible {
     /// File and function of the test.
     package let name: String
     /// The seed of the failing input.

@@ -65,7 +65,7 @@ final class RunningDemo {
     }
 
     /// Reads until EOF, and returns how the demo exited, or nil on timeout.
-    func awaitEnd(within limit: Duration) -> ChildProcess.Ending? {
+    func awaitEnd(within limit: Duration) -> ChildProcess.Termination? {
         let deadline = ContinuousClock.now + limit
         while ContinuousClock.now < deadline {
             lines += reader.lines(timeout: 50)

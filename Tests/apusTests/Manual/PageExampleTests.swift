@@ -59,9 +59,9 @@ struct PageExampleTests {
     }
 
     /// An environment in which every secret file of the examples exists.
-    private struct SecretFiles: Surroundings {
+    private struct SecretFiles: ConfigurationEnvironment {
         func bytes(of path: String) throws(UnreadableFile) -> [UInt8] {
-            path.hasSuffix(".secret") ? Array("secret".utf8) : try NoSurroundings().bytes(of: path)
+            path.hasSuffix(".secret") ? Array("secret".utf8) : try EmptyConfigurationEnvironment().bytes(of: path)
         }
 
         func paths(matching pattern: String) -> [String] { [] }

@@ -20,7 +20,7 @@ struct ReleasedConfigurationTests {
     private func checkMeaning(of name: String, in release: Release) throws {
         let yaml = try release.text(of: "configurations/\(name).yaml")
         let configuration = try Configuration.load(yaml: yaml, file: name) { _ in nil }
-        var lines = Meaning.lines(of: configuration, at: name)
+        var lines = ValueSnapshot.lines(of: configuration, at: name)
         // Absent values are recorded only for the minimal configuration, which omits the most.
         if name != "minimal" { lines.removeAll { $0.hasSuffix(": none") || $0.hasSuffix(": []") } }
         #expect(try release.missing(in: "configurations/\(name).txt", from: lines) == [])
@@ -38,7 +38,7 @@ struct ReleasedConfigurationTests {
         var used: Set<String> = []
         for name in try Self.names(of: release) {
             let yaml = try release.text(of: "configurations/\(name).yaml")
-            let tree = try #require(YAMLReader.tree(of: yaml, report: FaultReport(file: name)))
+            let tree = try #require(YAMLReader.tree(of: yaml, report: ValidationReport(file: name)))
             Self.collect(tree, below: "", known: known, &used)
         }
         #expect(known.subtracting(used).sorted() == [])
@@ -47,7 +47,7 @@ struct ReleasedConfigurationTests {
     /// Collects the known keys of a tree.
     ///
     /// The others are user-chosen names.
-    private static func collect(_ tree: Tree, below path: String, known: Set<String>, _ used: inout Set<String>) {
+    private static func collect(_ tree: ConfigurationTree, below path: String, known: Set<String>, _ used: inout Set<String>) {
         switch tree.value {
         case .list(let elements):
             for element in elements { collect(element, below: path, known: known, &used) }

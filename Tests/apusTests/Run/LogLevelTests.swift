@@ -7,11 +7,11 @@ import Testing
 
 @Suite("Log level", .timeLimit(.minutes(3)))
 struct LogLevelTests {
-    private struct NoFolder: Error {}
+    private struct NoDirectory: Error {}
 
     @Test("a reload changes the log level")
     func reload() throws {
-        guard let folder = PrivateDirectory() else { throw NoFolder() }
+        guard let folder = PrivateDirectory() else { throw NoDirectory() }
         let (file, socket) = ("\(folder.path)/apus.yaml", "unix:\(folder.path)/admin")
         func write(_ level: String) throws {
             let yaml = """

@@ -5,8 +5,8 @@ import Testing
 
 @testable import apus
 
-@Suite("Node startup and shutdown", .timeLimit(.minutes(3)), ThreadsOfTheirOwn())
-struct StartAndEndTests {
+@Suite("Node startup and shutdown", .timeLimit(.minutes(3)), DedicatedThreadsTrait())
+struct StartupAndShutdownTests {
     /// A local socket that either listens on an ephemeral port or receives systemd notifications.
     private final class Socket {
         let descriptor: CInt
@@ -54,10 +54,10 @@ struct StartAndEndTests {
         }
     }
 
-    private struct NoFolder: Error {}
+    private struct NoDirectory: Error {}
 
     private static func folder() throws -> PrivateDirectory {
-        guard let folder = PrivateDirectory() else { throw NoFolder() }
+        guard let folder = PrivateDirectory() else { throw NoDirectory() }
         return folder
     }
 

@@ -4,7 +4,7 @@ import Testing
 /// Runs tests that block on a process on dedicated threads.
 ///
 /// The cooperative pool has one thread per core, which other tests' servers need.
-struct ThreadsOfTheirOwn: SuiteTrait, TestTrait, TestScoping {
+struct DedicatedThreadsTrait: SuiteTrait, TestTrait, TestScoping {
     let isRecursive = true
 
     func provideScope(

@@ -27,12 +27,12 @@ struct DatagramMetrics: Sendable {
     /// Finished sessions, indexed by ``SessionEnd``; allocated lazily.
     private var ends: [UInt64] = []
 
-    mutating func lose(_ count: Int, _ loss: DatagramLoss) {
-        Self.add(UInt64(count), at: Int(loss.rawValue), to: &self.losses, count: DatagramLoss.allCases.count)
+    mutating func lose(_ count: Int, _ loss: DatagramDropReason) {
+        Self.add(UInt64(count), at: Int(loss.rawValue), to: &self.losses, count: DatagramDropReason.allCases.count)
     }
 
-    mutating func countEnd(_ end: SessionEnd) {
-        Self.add(1, at: Int(end.rawValue), to: &self.ends, count: SessionEnd.allCases.count)
+    mutating func countEnd(_ end: UDPSessionEndReason) {
+        Self.add(1, at: Int(end.rawValue), to: &self.ends, count: UDPSessionEndReason.allCases.count)
     }
 
     mutating func merge(_ other: DatagramMetrics) {
@@ -50,8 +50,8 @@ struct DatagramMetrics: Sendable {
         var report = ListenerReport.Datagrams()
         report.passed = ["in": Int(clamping: self.requests.datagrams), "out": Int(clamping: self.answers.datagrams)]
         report.bytes = ["in": Int(clamping: self.requests.bytes), "out": Int(clamping: self.answers.bytes)]
-        report.losses = self.losses.named(DatagramLoss.allCases.map(\.name))
-        report.ends = self.ends.named(SessionEnd.allCases.map(\.name))
+        report.losses = self.losses.named(DatagramDropReason.allCases.map(\.name))
+        report.ends = self.ends.named(UDPSessionEndReason.allCases.map(\.name))
         return report
     }
 

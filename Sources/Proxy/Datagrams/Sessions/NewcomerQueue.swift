@@ -4,7 +4,7 @@
 /// it sends again after a response.
 ///
 /// The list is intrusive and does not own the sessions, which must be removed before they are deallocated.
-struct NewcomerQueue {
+struct UnverifiedSessionQueue {
     /// The oldest session, which is replaced next.
     private(set) unowned(unsafe) var first: DatagramSession?
     private unowned(unsafe) var last: DatagramSession?

@@ -1,5 +1,5 @@
 /// Counts a UDP session's datagrams and derives its state from them, without I/O.
-struct SessionCourse {
+struct UDPSessionProgress {
     /// Nanoseconds without a response after which a backend counts as silent.
     private static let silence: UInt64 = 3_000_000_000
 

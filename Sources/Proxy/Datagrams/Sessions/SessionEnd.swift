@@ -1,5 +1,5 @@
 /// The reason a UDP session ended.
-enum SessionEnd: UInt8, CaseIterable, Sendable {
+enum UDPSessionEndReason: UInt8, CaseIterable, Sendable {
     /// All expected responses arrived.
     case answered
     /// The idle timeout expired.
@@ -31,7 +31,7 @@ enum SessionEnd: UInt8, CaseIterable, Sendable {
 }
 
 /// The reason a datagram was dropped.
-enum DatagramLoss: UInt8, CaseIterable, Sendable {
+enum DatagramDropReason: UInt8, CaseIterable, Sendable {
     /// The listener's session limit was reached, and no session could be replaced.
     case sessionLimit
     /// No backend was available.

@@ -2,13 +2,13 @@ import Backends
 import NIOCore
 
 /// The data of a UDP session for the access log.
-struct SessionRecord {
+struct UDPSessionLogRecord {
     var client: String
     var listener: String
     var pool: LoopPool
     /// The last backend; nil when there was none.
-    var backend: BackendShared?
-    var end: SessionEnd
+    var backend: SharedBackend?
+    var end: UDPSessionEndReason
     /// The number of backend failures.
     var retries: Int
     /// Traffic received from the client.
@@ -20,12 +20,12 @@ struct SessionRecord {
 
 extension LoopAccessLog {
     /// Logs a finished UDP session, using the empty buffer `line`.
-    func write(_ record: SessionRecord, _ line: inout ByteBuffer) {
+    func write(_ record: UDPSessionLogRecord, _ line: inout ByteBuffer) {
         self.begin(&line, client: record.client, listener: record.listener)
         let isWritten = self.write(
             &line,
             version: "udp",
-            outcome: AccessOutcome(
+            outcome: AccessLogOutcome(
                 pool: record.pool,
                 backend: record.backend,
                 end: record.end,

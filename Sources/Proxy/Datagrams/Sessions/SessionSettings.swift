@@ -3,7 +3,7 @@ import EventLoops
 import Routing
 
 /// The compiled session settings of a UDP listener.
-struct SessionSettings: Sendable {
+struct UDPSessionSettings: Sendable {
     /// The routes, each with the index of its pool.
     private let routes: [(client: ClientCondition?, pool: Int)]
     /// Nanoseconds of silence that end a session.
@@ -27,7 +27,7 @@ struct SessionSettings: Sendable {
     }
 
     /// The index of a client's pool; nil when no route matches.
-    func pool(for client: SocketName) -> Int? {
+    func pool(for client: RawSocketAddress) -> Int? {
         self.routes.first { $0.client?.matches(client.address) != false }?.pool
     }
 }

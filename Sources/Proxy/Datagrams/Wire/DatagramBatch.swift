@@ -4,7 +4,7 @@ import EventLoops
 import Glibc
 
 /// The socket on which an event loop sends datagrams to a listener's clients.
-struct DatagramOutlet {
+struct DatagramReplySocket {
     /// The listener's socket on this loop.
     let socket: CInt
     let isIPv6: Bool
@@ -44,7 +44,7 @@ final class DatagramBatch {
     private let headers = UnsafeMutablePointer<clinux_datagram>.allocate(capacity: DatagramBatch.slotCount)
     private let pieces = UnsafeMutablePointer<clinux_bytes>.allocate(capacity: DatagramBatch.slotCount)
     private let names = UnsafeMutableRawPointer.allocate(
-        byteCount: DatagramBatch.slotCount * SocketName.size,
+        byteCount: DatagramBatch.slotCount * RawSocketAddress.size,
         alignment: 32
     )
     private let controls = UnsafeMutableRawPointer.allocate(
@@ -64,7 +64,7 @@ final class DatagramBatch {
     ///
     /// The rest are free for receiving.
     private var waiting = 0
-    private var outlet: DatagramOutlet?
+    private var outlet: DatagramReplySocket?
 
     init() {
         self.headers.initialize(repeating: clinux_datagram(), count: Self.slotCount)
@@ -93,7 +93,7 @@ final class DatagramBatch {
     /// Receives up to `limit` backend datagrams.
     ///
     /// The caller must pass each slot to `enqueueResponse`.
-    func receiveAnswers(from socket: CInt, atMost limit: Int, for outlet: DatagramOutlet) -> Received {
+    func receiveAnswers(from socket: CInt, atMost limit: Int, for outlet: DatagramReplySocket) -> Received {
         self.makeRoom(for: outlet)
         return self.receive(from: socket, atMost: limit)
     }
@@ -101,12 +101,12 @@ final class DatagramBatch {
     /// Returns a slot for a locally generated datagram.
     ///
     /// The caller must pass it to `enqueueResponse`.
-    func freeSlot(for outlet: DatagramOutlet) -> (slot: Int, memory: UnsafeMutableRawPointer) {
+    func freeSlot(for outlet: DatagramReplySocket) -> (slot: Int, memory: UnsafeMutableRawPointer) {
         self.makeRoom(for: outlet)
         return (self.waiting, self.bytes + self.waiting * Self.slotSize)
     }
 
-    private func makeRoom(for outlet: DatagramOutlet) {
+    private func makeRoom(for outlet: DatagramReplySocket) {
         if self.waiting == Self.slotCount || self.outlet?.socket != outlet.socket { self.flush() }
         self.outlet = outlet
     }
@@ -118,8 +118,8 @@ final class DatagramBatch {
         return count < 0 ? .failure(errno) : .datagrams(first..<first + Int(count))
     }
 
-    func sender(_ slot: Int) -> SocketName {
-        SocketName(self.names + slot * SocketName.size, count: Int(self.headers[slot].message.name_length))
+    func sender(_ slot: Int) -> RawSocketAddress {
+        RawSocketAddress(self.names + slot * RawSocketAddress.size, count: Int(self.headers[slot].message.name_length))
     }
 
     func remarks(_ slot: Int) -> ControlMessages {
@@ -143,8 +143,8 @@ final class DatagramBatch {
         for slot in slots {
             self.pieces[slot] = clinux_bytes(start: self.bytes + slot * Self.slotSize, count: UInt(Self.slotSize))
             self.headers[slot].message = clinux_message(
-                name: self.names + slot * SocketName.size,
-                name_length: UInt32(SocketName.size),
+                name: self.names + slot * RawSocketAddress.size,
+                name_length: UInt32(RawSocketAddress.size),
                 pieces: self.pieces + slot,
                 piece_count: 1,
                 control: self.controls + slot * ControlMessages.size,
@@ -186,7 +186,7 @@ final class DatagramBatch {
                 to: place
             )
         }
-        self.headers[slot].message.name_length = path.client.write(to: self.names + slot * SocketName.size)
+        self.headers[slot].message.name_length = path.client.write(to: self.names + slot * RawSocketAddress.size)
         self.prepare(slot, arrival, control: control)
         self.waiting = slot + 1
     }

@@ -18,11 +18,11 @@ struct LocalAddress: Hashable, BitwiseCopyable {
     }
 
     /// Returns this address with the socket's port, or the socket's address if this one is empty.
-    func place(of socket: SocketAddress) -> ProxyHeader.Place? {
-        guard self != LocalAddress() else { return ProxyHeader.Place(socket) }
+    func place(of socket: SocketAddress) -> ProxyProtocolHeader.AddressAndPort? {
+        guard self != LocalAddress() else { return ProxyProtocolHeader.AddressAndPort(socket) }
         let count = socket.protocol == .inet6 ? 16 : 4
         let address = withUnsafeBytes(of: self) { IPAddress(bytes: UnsafeRawBufferPointer(rebasing: $0[..<count])) }
-        return address.map { ProxyHeader.Place($0, port: UInt16(clamping: socket.port ?? 0)) }
+        return address.map { ProxyProtocolHeader.AddressAndPort($0, port: UInt16(clamping: socket.port ?? 0)) }
     }
 
     /// Writes the first `count` bytes, at most 16.
@@ -37,7 +37,7 @@ struct LocalAddress: Hashable, BitwiseCopyable {
 /// The client and local addresses that identify a UDP session.
 struct DatagramPath: Hashable, BitwiseCopyable {
     /// The client's address and port.
-    var client: SocketName
+    var client: RawSocketAddress
     /// The address the client sent to, which must be the source of responses.
     var local = LocalAddress()
 }

@@ -50,7 +50,7 @@ enum Accounting {
         _ line: consuming ByteBuffer,
         of exchange: Exchange,
         _ extras: ExchangeExtras?,
-        _ reason: AnswerReason?,
+        _ reason: LocalResponseReason?,
         trace: TraceContext?,
         now: UInt64
     ) {
@@ -78,7 +78,7 @@ enum Accounting {
     /// Counts the exchange against its client in each matching `ban` rule.
     static func judgeSuspects(of exchange: Exchange, _ extras: ExchangeExtras) {
         guard !extras.suspects.isEmpty else { return }
-        let outcome = Suspect.Outcome(
+        let outcome = BanCandidate.Outcome(
             status: exchange.record.status,
             isOwn: exchange.backend == nil,
             hasFailedToSignIn: extras.hasFailedToSignIn
@@ -86,7 +86,7 @@ enum Accounting {
         for suspect in extras.suspects { suspect.judge(outcome, now: WallClock.milliseconds) }
     }
 
-    static func count(_ exchange: Exchange, _ reason: AnswerReason?, _ fault: AnswerFault?, now: UInt64) {
+    static func count(_ exchange: Exchange, _ reason: LocalResponseReason?, _ fault: InvalidResponseError?, now: UInt64) {
         let listener = exchange.connection.listener
         guard let own = exchange.pool else {
             if let reason { listener.metrics.reasons[Int(reason.rawValue)] &+= 1 }

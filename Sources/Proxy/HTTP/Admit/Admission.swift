@@ -8,28 +8,28 @@ enum Admission {
     /// The result of checking a request against limits.
     struct Verdict {
         /// Nil if the request is admitted.
-        var refusal: Refusal?
+        var refusal: RequestRejection?
         /// Limits whose key depends on the authenticated identity, to be checked after authentication.
         var postponed: [RequestLimit] = []
         /// The slots that the request holds until it ends, even if it is rejected.
         var slots = RequestSlots()
         /// The client as identified by each `ban` rule.
-        var suspects: [Suspect] = []
+        var suspects: [BanCandidate] = []
     }
 
     /// Checks the listener-wide limits.
     ///
     /// The parameters are the same as for the overload that takes a list of limits.
     static func ask(
-        _ gate: RequestGate,
+        _ gate: ListenerRequestLimits,
         about request: RequestView,
-        awaiting names: FieldNames?,
+        awaiting names: HeaderNameSet?,
         isFront: Bool,
         now: UInt64
     ) -> Verdict {
         var verdict = self.ask(gate.limits, about: request, awaiting: names, isFront: isFront, now: now)
         for slots in gate.slots where verdict.refusal == nil {
-            if !verdict.slots.acquire(from: slots) { verdict.refusal = Refusal(.requestLimit) }
+            if !verdict.slots.acquire(from: slots) { verdict.refusal = RequestRejection(.requestLimit) }
         }
         return verdict
     }
@@ -41,7 +41,7 @@ enum Admission {
     static func ask(
         _ limits: [RequestLimit],
         about request: RequestView,
-        awaiting names: FieldNames?,
+        awaiting names: HeaderNameSet?,
         isFront: Bool,
         now: UInt64
     ) -> Verdict {
@@ -55,17 +55,17 @@ enum Admission {
             case .rate(let limiter):
                 guard let wait = limiter.wait(for: request, now: now) else { continue }
                 // Round up to whole seconds, since a client that retries early is rejected again.
-                verdict.refusal = Refusal(.rateLimited, retryAfter: Int(clamping: wait / 1_000_000_000 + 1))
+                verdict.refusal = RequestRejection(.rateLimited, retryAfter: Int(clamping: wait / 1_000_000_000 + 1))
             case .clients(let limiter):
                 guard !isFront else { continue }
                 switch limiter.enter(request) {
                 case .free: break
                 case .counted(let connection): verdict.slots.add(connection)
-                case .refused(let reason): verdict.refusal = Refusal(reason)
+                case .refused(let reason): verdict.refusal = RequestRejection(reason)
                 }
             case .ban(let rule):
                 guard !isFront, let suspect = rule.suspect(in: request) else { continue }
-                if suspect.isBanned { verdict.refusal = Refusal(.banned) } else { verdict.suspects.append(suspect) }
+                if suspect.isBanned { verdict.refusal = RequestRejection(.banned) } else { verdict.suspects.append(suspect) }
             }
         }
         return verdict
@@ -84,14 +84,14 @@ enum Admission {
 }
 
 /// The reason a request is rejected instead of forwarded.
-struct Refusal {
-    let reason: AnswerReason
+struct RequestRejection {
+    let reason: LocalResponseReason
     /// The `Retry-After` value in seconds.
     ///
     /// Nil uses the reason's default.
     let retryAfter: Int?
 
-    init(_ reason: AnswerReason, retryAfter: Int? = nil) {
+    init(_ reason: LocalResponseReason, retryAfter: Int? = nil) {
         self.reason = reason
         self.retryAfter = retryAfter
     }
@@ -102,7 +102,7 @@ extension ClientConnection {
     func identifyClient(_ raw: UnsafeRawBufferPointer, from origin: ClientOrigin) {
         guard !origin.peer.trust.isEmpty else { return }
         let before = self.client.address
-        self.client = ForwardedClient.client(
+        self.client = ForwardedClientResolver.client(
             self.worker.parser,
             in: raw,
             peer: origin.peer,
@@ -121,7 +121,7 @@ extension ClientConnection {
 
 extension Exchange {
     /// Checks the listener-wide limits.
-    func ask(_ gate: RequestGate, _ raw: UnsafeRawBufferPointer, now: UInt64) -> Admission.Verdict {
+    func ask(_ gate: ListenerRequestLimits, _ raw: UnsafeRawBufferPointer, now: UInt64) -> Admission.Verdict {
         let (connection, listener) = (self.connection, self.connection.listener)
         // A limit's key may be looked up in a map.
         listener.maps?.budget.renew()
@@ -152,7 +152,7 @@ extension Exchange {
     }
 
     /// Checks deferred limits, and returns nil if they admit the request.
-    func refusal(by limits: [RequestLimit], _ raw: UnsafeRawBufferPointer) -> Refusal? {
+    func refusal(by limits: [RequestLimit], _ raw: UnsafeRawBufferPointer) -> RequestRejection? {
         limits.isEmpty ? nil : self.ask(limits, raw).refusal
     }
 
@@ -160,7 +160,7 @@ extension Exchange {
     func ask(
         _ limits: [RequestLimit],
         _ raw: UnsafeRawBufferPointer,
-        awaiting names: FieldNames? = nil
+        awaiting names: HeaderNameSet? = nil
     ) -> Admission.Verdict {
         guard !limits.isEmpty else { return Admission.Verdict() }
         let verdict = Admission.ask(

@@ -3,13 +3,13 @@ import Backends
 import Routing
 
 /// The limits that apply to every request on a listener.
-final class RequestGate: Sendable {
+final class ListenerRequestLimits: Sendable {
     let limits: [RequestLimit]
     /// The listener's and the node's limits on concurrent requests.
-    let slots: [Slots]
+    let slots: [SlotCounter]
 
     /// Nil when there is no limit.
-    init?(limits: [RequestLimit], slots: [Slots]) {
+    init?(limits: [RequestLimit], slots: [SlotCounter]) {
         guard !limits.isEmpty || !slots.isEmpty else { return nil }
         self.limits = limits
         self.slots = slots
@@ -17,13 +17,13 @@ final class RequestGate: Sendable {
 }
 
 /// A listener's limits on concurrent connections and requests, shared across event loops, sockets and reloads.
-final class ListenerSlots: Sendable {
+final class ListenerConcurrencyLimits: Sendable {
     let connections: ConnectionSlots
-    let requests: Slots
+    let requests: SlotCounter
 
     init(_ listener: Listener) {
         self.connections = ConnectionSlots(limit: listener.maxConnections)
-        self.requests = Slots(limit: listener.maxRequests)
+        self.requests = SlotCounter(limit: listener.maxRequests)
     }
 
     /// Adopts the limits of a new configuration.

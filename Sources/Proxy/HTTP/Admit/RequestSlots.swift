@@ -5,24 +5,24 @@ import Routing
 ///
 /// They are acquired in the "admit" phase; a retry may add one.
 struct RequestSlots {
-    private var limits: [Slots] = []
-    private var client: CountedConnection?
+    private var limits: [SlotCounter] = []
+    private var client: ClientConnectionSlot?
     /// Slots in further per-client limits.
     ///
     /// The first is stored inline to avoid an allocation.
-    private var moreClients: [CountedConnection] = []
+    private var moreClients: [ClientConnectionSlot] = []
 
     var isEmpty: Bool { self.limits.isEmpty && self.client == nil }
 
     /// Acquires a slot in a limit; false when there is none.
-    mutating func acquire(from slots: Slots) -> Bool {
+    mutating func acquire(from slots: SlotCounter) -> Bool {
         guard slots.acquire() else { return false }
         self.limits.append(slots)
         return true
     }
 
     /// Adds a slot in a per-client limit.
-    mutating func add(_ connection: CountedConnection) {
+    mutating func add(_ connection: ClientConnectionSlot) {
         if self.client == nil { self.client = connection } else { self.moreClients.append(connection) }
     }
 
@@ -34,10 +34,10 @@ struct RequestSlots {
     }
 
     /// Whether the request holds a slot in this limit.
-    func include(_ slots: Slots) -> Bool { self.limits.contains { $0 === slots } }
+    func include(_ slots: SlotCounter) -> Bool { self.limits.contains { $0 === slots } }
 
     /// Releases the slot in a limit, if there is one.
-    mutating func release(_ slots: Slots) {
+    mutating func release(_ slots: SlotCounter) {
         guard let index = self.limits.firstIndex(where: { $0 === slots }) else { return }
         self.limits.remove(at: index).release()
     }

@@ -3,7 +3,7 @@ import NIOCore
 import Routing
 
 /// Serializes locally generated error responses, with `Proxy-Status` (RFC 9209).
-struct AnswerBook: Sendable {
+struct ErrorResponseWriter: Sendable {
     /// The node name as a `Proxy-Status` item: a token if possible, otherwise a quoted string.
     private let nodeItem: String
 
@@ -24,17 +24,17 @@ struct AnswerBook: Sendable {
     ///   - text: The body. Nil uses the status and its reason phrase.
     /// - Returns: The complete response.
     func answer(
-        _ reason: AnswerReason,
-        connection: DownstreamConnection,
+        _ reason: LocalResponseReason,
+        connection: DownstreamConnectionHeader,
         hasBody: Bool,
         date: String,
         strictTransport: [UInt8]? = nil,
         isCall: Bool = false,
         retryAfter: Int? = nil,
-        text: ErrorText? = nil
+        text: ErrorBody? = nil
     ) -> ByteBuffer {
         let status = reason.status
-        let text = isCall ? ErrorText(contentType: "", body: []) : text ?? ErrorText(status, reason.phrase)
+        let text = isCall ? ErrorBody(contentType: "", body: []) : text ?? ErrorBody(status, reason.phrase)
         var bytes = ByteBuffer()
         if isCall {
             bytes.writeString("HTTP/1.1 200 OK\r\nDate: \(date)\r\nContent-Type: application/grpc\r\n")
@@ -69,14 +69,14 @@ struct AnswerBook: Sendable {
     func answer(
         status: Int,
         lines: [UInt8],
-        text: ErrorText,
-        connection: DownstreamConnection,
+        text: ErrorBody,
+        connection: DownstreamConnectionHeader,
         hasBody: Bool,
         date: String,
         strictTransport: [UInt8]?
     ) -> ByteBuffer {
         var bytes = ByteBuffer()
-        bytes.writeString("HTTP/1.1 \(status) \(StatusPhrase.of(status))\r\nDate: \(date)\r\n")
+        bytes.writeString("HTTP/1.1 \(status) \(ReasonPhrase.of(status))\r\nDate: \(date)\r\n")
         text.writeType(to: &bytes)
         bytes.writeString("Content-Length: \(text.body.count)\r\n")
         bytes.writeBytes(lines)
@@ -87,7 +87,7 @@ struct AnswerBook: Sendable {
     }
 
     /// Writes the last headers and the empty line.
-    private func end(_ bytes: inout ByteBuffer, _ connection: DownstreamConnection, _ strictTransport: [UInt8]?) {
+    private func end(_ bytes: inout ByteBuffer, _ connection: DownstreamConnectionHeader, _ strictTransport: [UInt8]?) {
         if let strictTransport {
             bytes.writeStaticString("Strict-Transport-Security: ")
             bytes.writeBytes(strictTransport)

@@ -3,15 +3,15 @@ import HTTPWire
 import Routing
 
 /// Request data saved for rendering an error page after the request head has been released.
-struct AnswerNotes {
+struct ErrorPageContext {
     let accept: [UInt8]
     /// The request values that the error page templates refer to.
-    let values: [NotedValue]
+    let values: [CapturedVariable]
 }
 
 extension Exchange {
     /// Saves the request data that compression and error pages will need.
-    func keepNotes(_ raw: UnsafeRawBufferPointer, for destination: Destination) {
+    func keepNotes(_ raw: UnsafeRawBufferPointer, for destination: RequestDestination) {
         let rules = self.answerRules
         if let compression = rules?.compression {
             self.coding = self.wantedCoding(raw, among: compression.codings)
@@ -26,24 +26,24 @@ extension Exchange {
             case .refusal, .nobody, .later: true
             }
         guard isNeeded else { return }
-        var values: [NotedValue] = []
+        var values: [CapturedVariable] = []
         if let pages = rules?.pages, !pages.values.isEmpty {
             var requestID = self.extras?.written?.requestID ?? ""
             if requestID.isEmpty, pages.values.contains(.requestID) {
                 requestID = RequestID.make(for: self.view(raw))
                 // Use the same ID in the access log.
                 let extras = self.useExtras()
-                extras.written = extras.written ?? RouteTemplates.Written()
+                extras.written = extras.written ?? RouteTemplates.Expansion()
                 extras.written?.requestID = requestID
             }
             let source = TemplateValues(request: self.view(raw), requestID: requestID)
             for value in pages.values {
-                source.with(value) { values.append(NotedValue(value: value, bytes: $0.map { Array($0) }, kind: $1)) }
+                source.with(value) { values.append(CapturedVariable(value: value, bytes: $0.map { Array($0) }, kind: $1)) }
             }
         }
         let accept = self.parser.list(of: "accept", in: raw)
         if !accept.isEmpty || !values.isEmpty {
-            self.useExtras().notes = AnswerNotes(accept: accept, values: values)
+            self.useExtras().notes = ErrorPageContext(accept: accept, values: values)
         }
     }
 
@@ -56,7 +56,7 @@ extension Exchange {
     }
 
     /// The route's response rules, or the listener's if there is no route.
-    var answerRules: AnswerRules? {
+    var answerRules: ResponsePolicy? {
         if let route = self.route { return route.answers }
         return self.connection.listener.settings.answers
     }

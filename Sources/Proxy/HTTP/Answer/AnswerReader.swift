@@ -5,7 +5,7 @@ import NIOCore
 import Routing
 
 /// The "response" phase: parses and rewrites backend response heads, and forwards bodies.
-enum AnswerReader {
+enum ResponseReader {
     /// Response head limits.
     ///
     /// Exceeding them causes a 502.
@@ -23,24 +23,24 @@ enum AnswerReader {
         /// An error page replaces the response, keeping these header lines.
         case replaced(lines: [UInt8])
         /// The response is valid, but the client cannot use it.
-        case unfit(AnswerReason)
+        case unfit(LocalResponseReason)
         /// The response is malformed beyond repair.
-        case invalid(AnswerFault)
+        case invalid(InvalidResponseError)
     }
 
     private enum ParsedHead {
         case incomplete
         /// `normalized` is the repaired head if the original needed lenient parsing.
         case complete(length: Int, clean: [UInt8]?)
-        case invalid(AnswerFault)
+        case invalid(InvalidResponseError)
     }
 
-    private enum UsedHead {
+    private enum HeadDisposition {
         /// An interim or final head was written.
         case written
         case replaced(lines: [UInt8])
-        case unfit(AnswerReason)
-        case invalid(AnswerFault)
+        case unfit(LocalResponseReason)
+        case invalid(InvalidResponseError)
     }
 
     /// Processes as many of the backend's bytes as possible.
@@ -88,7 +88,7 @@ enum AnswerReader {
             }
             exchange.attempt?.progress.reset()
             if exchange.machine.rules.looksAtAnswers,
-                let other = Retrying.backend(insteadOfAnswerTo: exchange, pool: pool, now: now)
+                let other = RetryHandler.backend(insteadOfAnswerTo: exchange, pool: pool, now: now)
             {
                 bytes.moveReaderIndex(forwardBy: length)
                 return .unwanted(other)
@@ -122,7 +122,7 @@ enum AnswerReader {
                 switch outcome {
                 case .incomplete: return .incomplete
                 case .complete(let length): return .complete(length: length, clean: head)
-                case .failed(let error): return .invalid(AnswerFault(error))
+                case .failed(let error): return .invalid(InvalidResponseError(error))
                 }
             }
         }
@@ -135,7 +135,7 @@ enum AnswerReader {
         pool: LoopPool,
         into output: inout ByteBuffer,
         now: UInt64
-    ) -> UsedHead {
+    ) -> HeadDisposition {
         let rules = exchange.answerRules
         let status = exchange.parser.response.status
         if status == 401 || status == 407, let upstream = exchange.upstream,
@@ -145,7 +145,7 @@ enum AnswerReader {
         }
         let isRedirect = 301...303 ~= status || 307...308 ~= status
         if isRedirect || rules?.backward != nil,
-            let head = ReturnedLocations.head(of: exchange, rules?.backward ?? ReturnedLocations.usual, raw, pool: pool)
+            let head = LocationRewriter.head(of: exchange, rules?.backward ?? LocationRewriter.usual, raw, pool: pool)
         {
             return head.withUnsafeBytes {
                 self.useHead(exchange, $0, rules, pool: pool, into: &output, now: now)
@@ -157,12 +157,12 @@ enum AnswerReader {
     private static func useHead(
         _ exchange: Exchange,
         _ raw: UnsafeRawBufferPointer,
-        _ rules: AnswerRules?,
+        _ rules: ResponsePolicy?,
         pool: LoopPool,
         into output: inout ByteBuffer,
         now: UInt64
-    ) -> UsedHead {
-        if let rules, let lines = InterceptedAnswer.lines(of: exchange, rules, raw) { return .replaced(lines: lines) }
+    ) -> HeadDisposition {
+        if let rules, let lines = ErrorInterceptor.lines(of: exchange, rules, raw) { return .replaced(lines: lines) }
         let head = exchange.parser.response
         if Tunnel.isNeeded(by: exchange), 200..<300 ~= head.status { return .unfit(.notImplemented) }
         let isUnframed = head.framing == .untilClose || head.framing == .chunked
@@ -176,23 +176,23 @@ enum AnswerReader {
         case .invalid: return .invalid(head.status == 101 ? .unaskedProtocol : .tooManyInterims)
         case .dropInterim: break
         case .forwardInterim:
-            AnswerWriter.writeInterim(exchange, raw, to: &output)
+            ResponseHeadWriter.writeInterim(exchange, raw, to: &output)
         case .forward(let close):
             self.beginAnswer(exchange, head, raw, pool: pool, now: now)
             exchange.isEndedByClosing = exchange.isHTTP10 && isUnframed
-            if let changed = ChangedAnswer.head(of: exchange, rules, raw) {
+            if let changed = ResponseRuleFilter.head(of: exchange, rules, raw) {
                 exchange.record.status = exchange.parser.response.status
                 changed.withUnsafeBytes {
-                    AnswerWriter.write(exchange, $0, close: close, rules, pool: pool, to: &output)
+                    ResponseHeadWriter.write(exchange, $0, close: close, rules, pool: pool, to: &output)
                 }
             } else {
-                AnswerWriter.write(exchange, raw, close: close, rules, pool: pool, to: &output)
+                ResponseHeadWriter.write(exchange, raw, close: close, rules, pool: pool, to: &output)
             }
             exchange.forgetReplay()
         case .changeProtocol:
             guard let name = Tunnel.agreedProtocol(of: exchange, raw) else { return .invalid(.unaskedProtocol) }
             exchange.openTunnel(by: pool, now: now)
-            AnswerWriter.writeChange(exchange, raw, to: name, pool: pool, into: &output)
+            ResponseHeadWriter.writeChange(exchange, raw, to: name, pool: pool, into: &output)
         }
         return .written
     }
@@ -210,7 +210,7 @@ enum AnswerReader {
         exchange.answerBody = BodyReader(head.framing)
         if head.framing == .chunked { self.expectTrailers(of: exchange, raw) }
         if let backend = exchange.backend { pool.recordOutcome(status: head.status, backend: backend, of: exchange) }
-        if let extras = exchange.extras { Retrying.release(extras, pool: pool) }
+        if let extras = exchange.extras { RetryHandler.release(extras, pool: pool) }
     }
 
     /// Decides which trailers of a chunked response are forwarded.
@@ -233,7 +233,7 @@ enum AnswerReader {
         _ bytes: inout ByteBuffer,
         behindHead isHeadSent: Bool,
         into output: inout ByteBuffer
-    ) -> AnswerFault? {
+    ) -> InvalidResponseError? {
         let compressed = exchange.extras?.compressed
         guard exchange.machine.response != .pending, !exchange.answerBody.isComplete,
             compressed != nil || !exchange.answerBody.copyRest(&bytes, into: &output, max: self.copiedPieceMax)
@@ -242,7 +242,7 @@ enum AnswerReader {
         let isPlain = exchange.isHTTP10 || exchange.machine.isTunnel || compressed != nil
         let encoding: BodyReader.Encoding =
             isPlain ? .plain : exchange.answerBody.endsByClosing ? .chunked : .asReceived
-        let hopNames = exchange.extras?.responseHopNames ?? FieldNames()
+        let hopNames = exchange.extras?.responseHopNames ?? HeaderNameSet()
         let result = exchange.answerBody.read(&bytes, as: encoding, hopNames: hopNames) { piece in
             if let compressed {
                 compressed.add(piece)
@@ -266,11 +266,11 @@ enum AnswerReader {
         } else if output.readableBytes > 0 {
             exchange.write(output)
         }
-        return AnswerFault(exchange.answerBody.fault ?? .malformedSize)
+        return InvalidResponseError(exchange.answerBody.fault ?? .malformedSize)
     }
 }
 
-extension AnswerFault {
+extension InvalidResponseError {
     fileprivate static let unaskedProtocol = Self("upgrade to a protocol that was not requested")
     fileprivate static let tooManyInterims = Self("more than \(ExchangeStateMachine.interimMax) interim responses")
 }

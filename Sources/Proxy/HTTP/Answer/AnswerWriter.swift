@@ -3,7 +3,7 @@ import NIOCore
 import Routing
 
 /// Writes backend response heads for the client.
-enum AnswerWriter {
+enum ResponseHeadWriter {
     /// Writes the final response head that was just parsed.
     ///
     /// `close` is true if the connection closes after this response.
@@ -11,7 +11,7 @@ enum AnswerWriter {
         _ exchange: Exchange,
         _ raw: UnsafeRawBufferPointer,
         close: Bool,
-        _ rules: AnswerRules?,
+        _ rules: ResponsePolicy?,
         pool: LoopPool,
         to output: inout ByteBuffer
     ) {
@@ -21,13 +21,13 @@ enum AnswerWriter {
         case .chunked: framing = exchange.isHTTP10 ? .untilClose : .asIs
         case .none, .length: break
         }
-        let connection: DownstreamConnection = close ? .close : exchange.isHTTP10 ? .keepAlive : .none
+        let connection: DownstreamConnectionHeader = close ? .close : exchange.isHTTP10 ? .keepAlive : .none
         let start = output.writerIndex
         self.writeHead(exchange, raw, framing, connection, to: &output)
         if !exchange.parser.hasDate { self.addDate(of: exchange, to: &output) }
         if exchange.alternativePort != 0 { AlternativeService.add(port: exchange.alternativePort, to: &output) }
         exchange.session?.addCookie(at: exchange.backend, to: &output, from: start, pool: pool)
-        if let rules { Compressing.begin(exchange, rules, &output, from: start) }
+        if let rules { CompressionFilter.begin(exchange, rules, &output, from: start) }
     }
 
     /// Writes the 101 response that switches to the named protocol.
@@ -53,7 +53,7 @@ enum AnswerWriter {
     }
 
     /// Returns the route's response header changes, or the listener's if there is no route.
-    static func changes(for exchange: Exchange) -> HeadChanges? {
+    static func changes(for exchange: Exchange) -> HeaderEdits? {
         exchange.extras?.written?.responseChanges ?? exchange.route?.responseChanges
     }
 
@@ -68,7 +68,7 @@ enum AnswerWriter {
         _ exchange: Exchange,
         _ raw: UnsafeRawBufferPointer,
         _ framing: DownstreamFraming,
-        _ connection: DownstreamConnection,
+        _ connection: DownstreamConnectionHeader,
         to output: inout ByteBuffer
     ) {
         let parser = exchange.parser

@@ -4,11 +4,11 @@ import NIOCore
 import Routing
 
 /// Applies `response_rules` to the heads of backend and local responses.
-enum ChangedAnswer {
+enum ResponseRuleFilter {
     /// Returns the just-parsed head with the rules applied, or nil if none matches.
     ///
     /// If a head is returned, the parser's state describes that head.
-    static func head(of exchange: Exchange, _ rules: AnswerRules?, _ raw: UnsafeRawBufferPointer) -> [UInt8]? {
+    static func head(of exchange: Exchange, _ rules: ResponsePolicy?, _ raw: UnsafeRawBufferPointer) -> [UInt8]? {
         // gRPC has its own status codes.
         guard let changes = rules?.changes, exchange.connection.stream?.isCall != true else { return nil }
         let (parser, budget) = (exchange.parser, exchange.worker.scanBudget)
@@ -19,7 +19,7 @@ enum ChangedAnswer {
         let limits = HeadLimits(headerSize: head.count + 1, headerFields: 1_000)
         let outcome = head.withUnsafeBytes { parser.parseResponse($0, limits: limits, requestMethod: exchange.method) }
         guard case .complete = outcome else {
-            _ = parser.parseResponse(raw, limits: AnswerReader.limits, requestMethod: exchange.method)
+            _ = parser.parseResponse(raw, limits: ResponseReader.limits, requestMethod: exchange.method)
             return nil
         }
         return head

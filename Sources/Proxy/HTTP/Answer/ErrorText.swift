@@ -3,7 +3,7 @@ import NIOCore
 import Routing
 
 /// The body of an error response, in the client's preferred format.
-struct ErrorText {
+struct ErrorBody {
     let contentType: String
     let body: [UInt8]
     /// Whether the body depends on the `Accept` header.
@@ -29,17 +29,17 @@ struct ErrorText {
     /// Renders the error page for a client, or returns nil if the default plain text line applies.
     ///
     /// `reason` is nil if the status comes from a backend or a route. `customOnly` excludes the built-in pages.
-    init?(for exchange: Exchange, status: Int, phrase: StaticString, reason: AnswerReason? = nil, isOwn: Bool = false) {
+    init?(for exchange: Exchange, status: Int, phrase: StaticString, reason: LocalResponseReason? = nil, isOwn: Bool = false) {
         let own = exchange.answerRules?.pages?.texts(for: status) ?? []
-        let usual = isOwn ? [] : AnswerFormat.allCases.filter { format in !own.contains { $0.format == format } }
+        let usual = isOwn ? [] : ResponseFormat.allCases.filter { format in !own.contains { $0.format == format } }
         let notes = exchange.extras?.notes
         let accept = notes?.accept ?? Self.accept(of: exchange)
         let format = accept.withUnsafeBytes {
-            AnswerFormat.preferred(by: $0, among: own.map(\.format) + usual)
+            ResponseFormat.preferred(by: $0, among: own.map(\.format) + usual)
         }
         // If no format is acceptable, use the first custom page or else the default.
         guard let format = format ?? own.first?.format else { return nil }
-        let facts = ErrorFacts(
+        let facts = ErrorResponseInfo(
             status: status,
             phrase: "\(phrase)",
             reason: reason.map { "\($0.name)" } ?? "",
@@ -50,7 +50,7 @@ struct ErrorText {
             self.contentType = page.contentType
             self.body = page.body(facts, notes?.values ?? [])
         } else {
-            guard let body = UsualPage.body(facts, as: format) else { return nil }
+            guard let body = DefaultErrorPage.body(facts, as: format) else { return nil }
             self.contentType = "\(format.contentType)"
             self.body = Array(body.utf8)
         }
@@ -58,16 +58,16 @@ struct ErrorText {
 
     /// Returns the `Accept` value of the forwarded request head, or nothing if the head was released.
     private static func accept(of exchange: Exchange) -> [UInt8] {
-        exchange.requestHead?.withUnsafeReadableBytes { FieldLines.list(of: "accept", in: $0) } ?? []
+        exchange.requestHead?.withUnsafeReadableBytes { HeaderLines.list(of: "accept", in: $0) } ?? []
     }
 }
 
-extension RouteAnswer {
+extension RouteResponse {
     /// The last header line of a response without a body.
     private static let noLength = Array("Content-Length: 0\r\n".utf8)
 
     /// Adds a body to a response that has none.
-    mutating func say(_ text: ErrorText) {
+    mutating func say(_ text: ErrorBody) {
         self.head.removeLast(Self.noLength.count)
         var fields = ByteBuffer()
         text.writeType(to: &fields)

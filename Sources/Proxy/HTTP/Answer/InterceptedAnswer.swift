@@ -3,24 +3,24 @@ import NIOCore
 import Routing
 
 /// Replaces backend error responses with error pages.
-enum InterceptedAnswer {
+enum ErrorInterceptor {
     /// Headers that are part of the status's meaning (RFC 9110 sections 10.2.3, 11.6.1 and 15.5.6).
     private static let kept: [StaticString] = ["retry-after", "www-authenticate", "allow"]
 
     /// Returns the backend header lines to preserve, or nil if the response is not intercepted.
-    static func lines(of exchange: Exchange, _ rules: AnswerRules, _ raw: UnsafeRawBufferPointer) -> [UInt8]? {
+    static func lines(of exchange: Exchange, _ rules: ResponsePolicy, _ raw: UnsafeRawBufferPointer) -> [UInt8]? {
         // gRPC clients have no use for error pages.
         guard rules.intercepts(exchange.parser.response.status), exchange.connection.stream?.isCall != true else {
             return nil
         }
         if rules.sparesPrograms, self.isForPrograms(exchange.parser.response, raw) { return nil }
-        return FieldLines(raw).filter { line in self.kept.contains { line.isNamed($0) } }.flatMap { raw[$0.range] }
+        return HeaderLines(raw).filter { line in self.kept.contains { line.isNamed($0) } }.flatMap { raw[$0.range] }
     }
 
     /// Whether the body is meant for programs rather than people, as JSON is.
     private static func isForPrograms(_ head: ResponseHead, _ raw: UnsafeRawBufferPointer) -> Bool {
         if case .length(0) = head.framing { return false }
-        guard let type = FieldLines.list(of: "content-type", in: raw), !type.isEmpty else { return false }
+        guard let type = HeaderLines.list(of: "content-type", in: raw), !type.isEmpty else { return false }
         let name = String(decoding: type.prefix { $0 != UInt8(ascii: ";") }, as: UTF8.self).lowercased()
         return !["text/html", "text/plain", "application/xhtml+xml"].contains { name.hasPrefix($0) }
     }
@@ -41,7 +41,7 @@ extension Exchange {
             self.machine.detached()
         }
         self.leaveBackends()
-        self.write(OwnAnswer(replacing: head.status, lines: lines, for: self))
+        self.write(LocalResponse(replacing: head.status, lines: lines, for: self))
         self.finish(nil, now: now)
     }
 }

@@ -5,39 +5,39 @@ import NIOCore
 import Routing
 
 /// Reverses a request's host and path rewrites in response URLs, such as a redirect's `Location`.
-enum ReturnedLocations {
-    static let usual = BackwardRewrite(.hosts)
+enum LocationRewriter {
+    static let usual = ResponseURLRewrite(.hosts)
 
     /// Returns the just-parsed head with client-facing URLs, or nil if nothing changes.
     ///
     /// If a head is returned, the parser's state describes that head.
     static func head(
         of exchange: Exchange,
-        _ backward: BackwardRewrite,
+        _ backward: ResponseURLRewrite,
         _ raw: UnsafeRawBufferPointer,
         pool: LoopPool
     ) -> [UInt8]? {
         let parser = exchange.parser
         // Fast path: most responses have none of these headers.
         guard parser.response.status >= 200,
-            BackwardRewrite.fields.contains(where: { parser.hasField(named: $0, in: raw) })
+            ResponseURLRewrite.fields.contains(where: { parser.hasField(named: $0, in: raw) })
         else { return nil }
-        var passage = BackwardRewrite.Passage()
+        var passage = ResponseURLRewrite.RequestContext()
         passage.changes = exchange.extras?.written?.requestChanges ?? exchange.route?.requestChanges
         passage.isSecure = exchange.connection.client.isSecure
         passage.isBackendSecure = pool.shared.tls != nil
-        let hosts = exchange.requestHead?.withUnsafeReadableBytes { FieldLines.list(of: "x-forwarded-host", in: $0) }
+        let hosts = exchange.requestHead?.withUnsafeReadableBytes { HeaderLines.list(of: "x-forwarded-host", in: $0) }
         passage.host = hosts.map { Array($0.prefix { $0 != UInt8(ascii: ",") }) } ?? []
-        let port = exchange.requestHead?.withUnsafeReadableBytes { FieldLines.list(of: "x-forwarded-port", in: $0) }
+        let port = exchange.requestHead?.withUnsafeReadableBytes { HeaderLines.list(of: "x-forwarded-port", in: $0) }
         passage.port = port.flatMap { Int(String(decoding: $0, as: UTF8.self)) }
         passage.backendPort = exchange.backend?.shared.endpoint.port
         guard let head = backward.head(raw, of: passage) else { return nil }
-        let limits = HeadLimits(headerSize: head.count + 1, headerFields: AnswerReader.limits.headerFields)
+        let limits = HeadLimits(headerSize: head.count + 1, headerFields: ResponseReader.limits.headerFields)
         let outcome = head.withUnsafeBytes {
             parser.parseResponse($0, limits: limits, requestMethod: exchange.method)
         }
         guard case .complete = outcome else {
-            _ = parser.parseResponse(raw, limits: AnswerReader.limits, requestMethod: exchange.method)
+            _ = parser.parseResponse(raw, limits: ResponseReader.limits, requestMethod: exchange.method)
             return nil
         }
         return head

@@ -79,9 +79,9 @@ enum Tunnel {
     /// 9.3.6).
     ///
     /// Returns the failure reason, or nil for a clean close.
-    static func backendClosed(of exchange: Exchange, error: (any Error)?) -> AnswerReason? {
+    static func backendClosed(of exchange: Exchange, error: (any Error)?) -> LocalResponseReason? {
         // After the backend's half-close, a close or reset is not a failure.
-        let isBroken = (error is IOError || error is StreamFailure) && exchange.machine.response == .tunnel
+        let isBroken = (error is IOError || error is HTTP2BackendError) && exchange.machine.response == .tunnel
         if isBroken { exchange.connection.stream?.tunnelBroke() }
         return isBroken ? .connectionTerminated : nil
     }
@@ -102,7 +102,7 @@ extension Exchange {
         self.requestBody = BodyReader(ResponseFraming.untilClose)
         self.answerBody = BodyReader(ResponseFraming.untilClose)
         self.forgetReplay()
-        if let extras = self.extras { Retrying.release(extras, pool: pool) }
+        if let extras = self.extras { RetryHandler.release(extras, pool: pool) }
         self.record.status = 101
         self.record.answered = now
         if let backend = self.backend { pool.recordSuccess(backend: backend) }
@@ -110,6 +110,6 @@ extension Exchange {
         pool.metrics.countResponse(status: 101)
         pool.metrics.duration.record(nanoseconds: now &- self.record.started)
         self.connection.listener.metrics.tunnels += 1
-        if self.span != nil { Spans.tunnelOpened(for: self) }
+        if self.span != nil { ExchangeTracing.tunnelOpened(for: self) }
     }
 }

@@ -30,18 +30,18 @@ final class FileBody: @unchecked Sendable {
     }
 
     /// Sends the response head and starts the body.
-    func begin(_ answer: RouteAnswer, for exchange: Exchange, now: UInt64) {
+    func begin(_ answer: RouteResponse, for exchange: Exchange, now: UInt64) {
         exchange.skipWholeBody()
         exchange.connection.listener.metrics.countAnswer(status: answer.status)
         if exchange.method == .head { self.rest = 0..<0 }
         exchange.useExtras().file = self
         self.exchange = exchange
-        let own = OwnAnswer(answer, for: exchange)
+        let own = LocalResponse(answer, for: exchange)
         exchange.record.status = own.status
         var head = own.bytes
         if let rules = exchange.answerRules, rules.compression != nil {
             exchange.answerBody = BodyReader(RequestFraming.length(UInt64(self.rest.count)))
-            Compressing.begin(exchange, rules, &head, from: head.readerIndex)
+            CompressionFilter.begin(exchange, rules, &head, from: head.readerIndex)
         }
         exchange.write(head)
         self.goOn(exchange, now: now)

@@ -7,7 +7,7 @@ import NIOPosix
 import Routing
 
 /// A static file request that is suspended during blocking disk I/O.
-final class FileRequest: HeldRequest, @unchecked Sendable {
+final class SuspendedFileRequest: SuspendedRequest, @unchecked Sendable {
     /// The threads for blocking disk I/O.
     ///
     /// They are never stopped, so every request completes until the process exits.
@@ -17,7 +17,7 @@ final class FileRequest: HeldRequest, @unchecked Sendable {
         return threads
     }()
 
-    private let question: FileQuestion
+    private let question: StaticFileLookup
     private let route: RouteActions
     /// The pools that the route's indices refer to, retained across a reload.
     private let pools: [LoopPool]
@@ -25,7 +25,7 @@ final class FileRequest: HeldRequest, @unchecked Sendable {
     init(
         _ exchange: Exchange,
         _ raw: UnsafeRawBufferPointer,
-        _ question: FileQuestion,
+        _ question: StaticFileLookup,
         _ route: RouteActions,
         _ pools: [LoopPool]
     ) {
@@ -42,12 +42,12 @@ final class FileRequest: HeldRequest, @unchecked Sendable {
         let eventLoop = exchange.worker.eventLoop
         exchange.armForFile(now: now)
         Self.threads.submit { _ in
-            let found = Result { () throws(FileFault) in try folder.answer(question, mayWait: true) }
+            let found = Result { () throws(StaticFileError) in try folder.answer(question, mayWait: true) }
             eventLoop.execute { self.end(found) }
         }
     }
 
-    private func end(_ found: Result<FileAnswer, FileFault>) {
+    private func end(_ found: Result<FileResponse, StaticFileError>) {
         self.goOn { exchange, raw in
             let destination =
                 exchange.destination(with: found, raw) ?? exchange.leadOn(by: self.route, to: self.pools, raw)
@@ -63,7 +63,7 @@ extension FileBody {
         _ work: @escaping @Sendable () -> Void,
         then: @escaping @Sendable () -> Void
     ) {
-        FileRequest.threads.submit { _ in
+        SuspendedFileRequest.threads.submit { _ in
             work()
             eventLoop.execute(then)
         }
@@ -85,7 +85,7 @@ extension Exchange {
     }
 
     /// Serves a request from the route's directory, or returns nil to fall back to the route's target.
-    func findFile(for route: RouteActions, among pools: [LoopPool], _ raw: UnsafeRawBufferPointer) -> Destination? {
+    func findFile(for route: RouteActions, among pools: [LoopPool], _ raw: UnsafeRawBufferPointer) -> RequestDestination? {
         guard let folder = route.files else { return nil }
         guard self.method == .get || self.method == .head else {
             return route.hasOnlyFiles ? .answer(.error(405, field: "Allow: GET, HEAD\r\n")) : nil
@@ -94,7 +94,7 @@ extension Exchange {
         let changes = self.extras?.written?.requestChanges ?? route.settings.requestChanges
         let path = changes?.filePath(for: view.path) ?? Array(view.path)
         let isCompressed = self.answerRules?.compression != nil
-        let question = FileQuestion(
+        let question = StaticFileLookup(
             path: path.withUnsafeBytes { RequestPath.compared($0) },
             isHead: self.method == .head,
             isStreamed: isCompressed
@@ -102,37 +102,37 @@ extension Exchange {
             let value = self.parser.list(of: name, in: raw)
             guard isCompressed, !value.isEmpty, "\(name)" == "if-none-match" else { return value }
             self.useExtras().knownTags = value
-            return value.withUnsafeBytes { EncodedTag.originals(of: $0) } ?? value
+            return value.withUnsafeBytes { CompressedETag.originals(of: $0) } ?? value
         }
-        let found = Result { () throws(FileFault) in try self.worker.files.answer(question, of: folder, on: self.worker)
+        let found = Result { () throws(StaticFileError) in try self.worker.files.answer(question, of: folder, on: self.worker)
         }
         if case .failure(.wouldWait) = found {
-            return self.hold(.file(FileRequest(self, raw, question, route, pools)))
+            return self.hold(.file(SuspendedFileRequest(self, raw, question, route, pools)))
         }
         return self.destination(with: found, raw)
     }
 
     /// Maps a file lookup result to a destination, or nil if the file does not exist.
     fileprivate func destination(
-        with found: Result<FileAnswer, FileFault>,
+        with found: Result<FileResponse, StaticFileError>,
         _ raw: UnsafeRawBufferPointer
-    ) -> Destination? {
+    ) -> RequestDestination? {
         switch found {
         case .success(.small(let status, let head, let body)):
-            return .answer(RouteAnswer(status: status, head: head, body: body))
+            return .answer(RouteResponse(status: status, head: head, body: body))
         case .success(.large(let status, let head, let file, let part)):
-            return .file(RouteAnswer(status: status, head: head), FileBody(file, part))
+            return .file(RouteResponse(status: status, head: head), FileBody(file, part))
         case .success(.folder): return .answer(.folder(self.view(raw)))
         case .failure(.missing): return nil
         case .failure(.forbidden): return self.fail(403, because: EACCES)
-        case .failure(.tooManyOpen): return .refusal(Refusal(.resourcesExhausted))
+        case .failure(.tooManyOpen): return .refusal(RequestRejection(.resourcesExhausted))
         case .failure(.wouldWait): return self.fail(503, because: EAGAIN)
         case .failure(.failed(let code)): return self.fail(500, because: code)
         }
     }
 
-    private func fail(_ status: Int, because code: CInt) -> Destination {
-        self.useExtras().fault = AnswerFault("cannot read file: \(String(cString: strerror(code)))")
+    private func fail(_ status: Int, because code: CInt) -> RequestDestination {
+        self.useExtras().fault = InvalidResponseError("cannot read file: \(String(cString: strerror(code)))")
         return .answer(.error(status))
     }
 }

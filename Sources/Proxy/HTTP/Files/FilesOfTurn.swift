@@ -5,20 +5,20 @@ import Files
 ///
 /// Requests for the same file in one iteration share a lookup. A client's next request still sees a changed file,
 /// because it is read in a later iteration.
-final class FilesOfTurn: SocketSource {
-    private struct Wanted: Hashable {
+final class PerIterationFileCache: SocketSource {
+    private struct Key: Hashable {
         let folder: ObjectIdentifier
         let path: [UInt8]
         let codings: [UInt8]
     }
 
     private static let countMax = 64
-    private var answers: [Wanted: FileAnswer] = [:]
+    private var answers: [Key: FileResponse] = [:]
 
     /// Looks up a file without blocking on the disk.
-    func answer(_ question: FileQuestion, of folder: ServedFolder, on worker: Worker) throws(FileFault) -> FileAnswer {
+    func answer(_ question: StaticFileLookup, of folder: StaticFileServer, on worker: Worker) throws(StaticFileError) -> FileResponse {
         guard question.isPlain else { return try folder.answer(question, mayWait: false) }
-        let wanted = Wanted(folder: ObjectIdentifier(folder), path: question.path, codings: question.codings)
+        let wanted = Key(folder: ObjectIdentifier(folder), path: question.path, codings: question.codings)
         if let known = self.answers[wanted] { return known }
         let answer = try folder.answer(question, mayWait: false)
         if case .small = answer, self.answers.count < Self.countMax {

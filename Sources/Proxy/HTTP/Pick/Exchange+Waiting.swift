@@ -3,17 +3,17 @@ import Balancing
 import Routing
 
 /// Queueing for a backend with free capacity.
-extension Exchange: PoolClient {
+extension Exchange: PoolWaiter {
     var cameAt: UInt64 { self.record.started }
     var isWaiting: Bool {
         get { self.queueLinks.isWaiting }
         set { self.queueLinks.isWaiting = newValue }
     }
-    var waitingAfter: (any PoolClient)? {
+    var waitingAfter: (any PoolWaiter)? {
         get { self.queueLinks.after }
         set { self.queueLinks.after = newValue }
     }
-    var waitingBefore: (any PoolClient)? {
+    var waitingBefore: (any PoolWaiter)? {
         get { self.queueLinks.before }
         set { self.queueLinks.before = newValue }
     }
@@ -85,7 +85,7 @@ extension Exchange: PoolClient {
     /// Queues the request, or rejects it if the queue is full.
     ///
     /// `reason` is why earlier attempts failed.
-    func enterQueue(of pool: LoopPool, after reason: AnswerReason = .noBackend, now: UInt64) {
+    func enterQueue(of pool: LoopPool, after reason: LocalResponseReason = .noBackend, now: UInt64) {
         guard !self.connection.input.isClosed else {
             self.abort(.clientGone, now: now)
             return
@@ -110,17 +110,17 @@ extension Exchange: PoolClient {
 /// Waiting for recovery when all backends are down or refuse connections.
 extension Exchange {
     /// The deadline for a backend to recover, and the error to report if none does.
-    struct AwaitedReturn {
+    struct RecoveryWait {
         /// The deadline in monotonic nanoseconds.
         let until: UInt64
-        let reason: AnswerReason
+        let reason: LocalResponseReason
     }
 
     /// Whether the request waits for a backend to recover rather than for free capacity.
     var awaitsReturn: Bool { self.isWaiting && self.extras?.awaited != nil }
 
     /// Waits for a backend to recover if that is possible; otherwise sends an error response.
-    func lackBackend(in pool: LoopPool, because latest: AnswerReason, now: UInt64) {
+    func lackBackend(in pool: LoopPool, because latest: LocalResponseReason, now: UInt64) {
         let awaited = self.extras?.awaited
         // The last connect error is more informative than "no backend".
         let reason = latest == .noBackend ? awaited?.reason ?? latest : latest
@@ -132,15 +132,15 @@ extension Exchange {
             self.answer(reason, now: now)
             return
         }
-        self.useExtras().awaited = AwaitedReturn(until: until, reason: reason)
+        self.useExtras().awaited = RecoveryWait(until: until, reason: reason)
         self.machine.awaitsBackend()
         self.connection.arm(.exchange, now: now, after: until - now)
         if pool.isRetired { self.move(to: pool.successor) }
     }
 
     /// Returns how long to wait for recovery after this failure, or nil if waiting cannot help.
-    private func returnDeadline(in pool: LoopPool, after reason: AnswerReason, now: UInt64) -> UInt64? {
-        let end = now &+ (Retrying.plan(for: self, pool)?.wait ?? RetryPlan.usualWait)
+    private func returnDeadline(in pool: LoopPool, after reason: LocalResponseReason, now: UInt64) -> UInt64? {
+        let end = now &+ (RetryHandler.plan(for: self, pool)?.wait ?? RetryPolicy.usualWait)
         switch reason {
         case .noBackend, .connectionRefused, .backendUnreachable: return end
         // Subtract the time already spent connecting.
@@ -150,7 +150,7 @@ extension Exchange {
     }
 
     /// The error to report if the wait times out.
-    var reasonOfWaiting: AnswerReason {
+    var reasonOfWaiting: LocalResponseReason {
         self.awaitsReturn ? self.extras?.awaited?.reason ?? .noBackend : .queueTimeout
     }
 

@@ -53,7 +53,7 @@ enum RequestBuffering {
         }
         guard result == .complete || extras.waitingBytes > self.sizeMax || !worker.mayGather else {
             extras.pause = .body(body)
-            guard SlowClient.keepsSending(exchange, body.payloadBytes, now: now) else {
+            guard SlowClientGuard.keepsSending(exchange, body.payloadBytes, now: now) else {
                 exchange.answer(.bodyTimeout, now: now)
                 return false
             }
@@ -100,7 +100,7 @@ enum RequestBuffering {
     /// Returns the head with `Transfer-Encoding` replaced by `Content-Length`.
     private static func head(_ head: ByteBuffer, length: Int) -> ByteBuffer {
         head.withUnsafeReadableBytes { raw in
-            guard let line = FieldLines(raw).first(where: { $0.isNamed("transfer-encoding") }) else { return head }
+            guard let line = HeaderLines(raw).first(where: { $0.isNamed("transfer-encoding") }) else { return head }
             var changed = ByteBuffer()
             changed.writeBytes(raw[..<line.range.lowerBound])
             changed.writeString("Content-Length: \(length)\r\n")

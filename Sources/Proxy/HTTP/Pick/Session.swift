@@ -10,7 +10,7 @@ import Statistics
 /// A request's sticky session, which ties it to one backend by a cookie.
 ///
 /// It is a class because Swift copies and destroys a large optional struct field by field, even when it is nil.
-final class Session {
+final class SessionAffinity {
     /// The state parsed from the request's cookies.
     private(set) var cookies: StickySession
     /// The session's backend, retained even if it is removed from the pool.
@@ -121,7 +121,7 @@ final class Session {
             let tag = table.sessionTag(backend: index)
             let length = output.writerIndex - start
             guard let head = output.getSlice(at: start, length: length) else { return }
-            let tagged = head.withUnsafeReadableBytes { SessionTag.tagging(tag, name: table.name, in: $0) }
+            let tagged = head.withUnsafeReadableBytes { StickyCookieTag.tagging(tag, name: table.name, in: $0) }
             guard let tagged else { return }
             output.moveWriterIndex(to: start)
             output.writeBytes(tagged)

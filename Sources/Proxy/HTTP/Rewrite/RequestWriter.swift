@@ -20,7 +20,7 @@ enum RequestWriter {
         _ exchange: Exchange,
         _ raw: UnsafeRawBufferPointer,
         _ pool: LoopPool,
-        _ forwarding: Forwarding,
+        _ forwarding: ForwardingOptions,
         upgrade: [UInt8]?,
         maxForwards: UInt64?
     ) -> ByteBuffer {
@@ -29,7 +29,7 @@ enum RequestWriter {
         self.withRewrite(exchange, raw, pool, forwarding, closeUpstream: closeUpstream, maxForwards: maxForwards) {
             rewrite in
             if exchange.session?.cookies.hasCookie == true {
-                Session.withCookieEdit(rewrite, pool: pool) { self.append($0, raw, exchange, to: &rewritten) }
+                SessionAffinity.withCookieEdit(rewrite, pool: pool) { self.append($0, raw, exchange, to: &rewritten) }
             } else {
                 self.append(rewrite, raw, exchange, to: &rewritten)
             }
@@ -45,7 +45,7 @@ enum RequestWriter {
         to output: inout ByteBuffer
     ) {
         if let span = exchange.span {
-            Spans.pass(span, by: rewrite) { self.append($0, raw, exchange.parser, to: &output) }
+            ExchangeTracing.pass(span, by: rewrite) { self.append($0, raw, exchange.parser, to: &output) }
         } else {
             self.append(rewrite, raw, exchange.parser, to: &output)
         }
@@ -67,7 +67,7 @@ enum RequestWriter {
         _ exchange: Exchange,
         _ raw: UnsafeRawBufferPointer,
         _ pool: LoopPool,
-        _ forwarding: Forwarding,
+        _ forwarding: ForwardingOptions,
         closeUpstream: Bool,
         maxForwards: UInt64?,
         _ body: (RequestRewrite) -> Void
@@ -97,7 +97,7 @@ enum RequestWriter {
                 peer.withUTF8 { peer in
                     rewrite.peerAddress = UnsafeRawBufferPointer(peer)
                     let trusted = connection.listener.settings.trustedProxies
-                    if let host = ForwardedClient.host(exchange.parser, in: raw, trusted: trusted) {
+                    if let host = ForwardedClientResolver.host(exchange.parser, in: raw, trusted: trusted) {
                         rewrite.forwardedHost = host
                     }
                     self.addOwnValues(of: connection, exchange.parser, &rewrite, body)
@@ -135,7 +135,7 @@ extension Exchange {
     /// Returns the route's request changes plus the identity headers, or nil if the route's changes suffice.
     ///
     /// Identity headers sent by the client are replaced with the authenticated values.
-    func changes(telling proven: ProvenFields, _ raw: UnsafeRawBufferPointer) -> RequestChanges? {
+    func changes(telling proven: IdentityHeaders, _ raw: UnsafeRawBufferPointer) -> RequestChanges? {
         let parser = self.parser
         var sent: [String] = []
         for index in 0..<parser.fieldCount {
@@ -150,7 +150,7 @@ extension Exchange {
         guard !sent.isEmpty || !lines.isEmpty else { return nil }
         let isAsPrepared = sent.isEmpty && lines.count == all.count
         let fields =
-            isAsPrepared ? proven.lines.changes : HeadChanges(nil, dropping: sent + lines.map(\.name), adding: lines)
+            isAsPrepared ? proven.lines.changes : HeaderEdits(nil, dropping: sent + lines.map(\.name), adding: lines)
         return RequestChanges(changes, followedBy: fields)
     }
 
@@ -160,7 +160,7 @@ extension Exchange {
         rules.limits = self.connection.listener.settings.headLimits
         rules.areApart = pool.settings.isHTTP2
         self.requestBody.follow(rules)
-        let proven = self.proven?.names ?? FieldNames()
+        let proven = self.proven?.names ?? HeaderNameSet()
         guard self.parser.request.connectionNamesFields || !proven.isEmpty else { return }
         self.useExtras().requestHopNames = self.parser.connectionNames(in: raw).union(proven)
     }

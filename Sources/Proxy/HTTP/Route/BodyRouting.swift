@@ -5,10 +5,10 @@ import Routing
 /// Routing by request body, which is buffered until it is complete or exceeds the inspection limit.
 enum BodyRouting {
     /// Suspends a request whose route depends on its body.
-    static func hold(_ exchange: Exchange, _ raw: UnsafeRawBufferPointer, _ search: RouteSearch) -> Destination {
+    static func hold(_ exchange: Exchange, _ raw: UnsafeRawBufferPointer, _ search: RoutingContext) -> RequestDestination {
         let listener = exchange.connection.listener
         let parser = exchange.parser
-        var held = HeldBody(
+        var held = RoutingBodyInspector(
             head: ByteBuffer(bytes: UnsafeRawBufferPointer(rebasing: raw[..<parser.headLength])),
             headLimits: listener.settings.headLimits,
             framing: parser.request.framing,
@@ -55,19 +55,19 @@ enum BodyRouting {
         extras.waitingBytes = 0
     }
 
-    private static func route(_ exchange: Exchange, by held: HeldBody, isWhole: Bool, now: UInt64) {
+    private static func route(_ exchange: Exchange, by held: RoutingBodyInspector, isWhole: Bool, now: UInt64) {
         // The body stays in the connection's input until a backend takes it.
         let waiting = held.scannedBytes
         exchange.extras?.pause = nil
         exchange.extras?.waitingBytes = waiting
         exchange.worker.heldBytes -= held.heldBytes - waiting
-        let destination = held.head.withUnsafeReadableBytes { raw -> Destination? in
+        let destination = held.head.withUnsafeReadableBytes { raw -> RequestDestination? in
             guard case .complete = exchange.parser.parseRequest(raw, limits: held.headLimits) else { return nil }
             return held.payload.withUnsafeReadableBytes { payload in
                 let body = isWhole ? RequestBodyView.whole(payload) : .unusable
                 return exchange.findRoute(
                     raw,
-                    RouteSearch(body: body, cost: held.routingCost, postponed: held.postponed)
+                    RoutingContext(body: body, cost: held.routingCost, postponed: held.postponed)
                 )
             }
         }

@@ -4,13 +4,13 @@ import Routing
 /// Temporarily substitutes an edited request head, with a normalized path or with secrets removed from the query.
 ///
 /// Routing, authentication and the backend see only the edited head.
-enum ChangedHead {
+enum EditedRequestHead {
     /// Parses a copy of the just-parsed head with its path normalized, and passes it to `body`.
     ///
     /// The original head is parsed again afterwards, because later steps such as logging use it. Returns nil if the
     /// path cannot be normalized or the result is not a valid request.
     static func use<Result>(
-        _ spelling: PathSpelling,
+        _ spelling: PathNormalization,
         for exchange: Exchange,
         _ raw: UnsafeRawBufferPointer,
         _ body: (UnsafeRawBufferPointer) -> Result

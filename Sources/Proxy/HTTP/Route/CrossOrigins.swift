@@ -3,16 +3,16 @@ import HTTPWire
 import Routing
 
 /// Handles CORS preflight requests and response headers.
-enum CrossOrigins {
-    private static let origin = RequestField("origin")
-    private static let method = RequestField("access-control-request-method")
-    private static let headers = RequestField("access-control-request-headers")
+enum CORSFilter {
+    private static let origin = RequestHeaderLookup("origin")
+    private static let method = RequestHeaderLookup("access-control-request-method")
+    private static let headers = RequestHeaderLookup("access-control-request-headers")
 
     /// The preflight response, before CORS headers are added.
-    static let preflightAnswer = RouteAnswer(status: 204, head: Array("HTTP/1.1 204 No Content\r\n".utf8))
+    static let preflightAnswer = RouteResponse(status: 204, head: Array("HTTP/1.1 204 No Content\r\n".utf8))
 
     /// Returns the CORS headers for a request's response, whether proxied or local.
-    static func lines(of rules: CrossOriginRules, for request: RequestView) -> [CrossOriginRules.Line] {
+    static func lines(of rules: CORSRules, for request: RequestView) -> [CORSRules.Line] {
         let origin = self.value(of: self.origin, in: request)
         guard let origin, let method = self.wantedMethod(of: request) else { return rules.answer(to: origin) }
         return rules.preflight(from: origin, for: method, with: self.value(of: self.headers, in: request))
@@ -29,7 +29,7 @@ enum CrossOrigins {
         request.parser.request.method == .options ? self.value(of: self.method, in: request) : nil
     }
 
-    private static func value(of field: RequestField, in request: RequestView) -> [UInt8]? {
+    private static func value(of field: RequestHeaderLookup, in request: RequestView) -> [UInt8]? {
         field.withFirst(in: request) { $0.map { Array($0) } }
     }
 }

@@ -11,29 +11,29 @@ extension Exchange {
     /// Applies a route's limits, CORS and authentication to the just-parsed request, and returns its destination.
     func follow(
         _ route: RouteActions,
-        _ search: RouteSearch,
+        _ search: RoutingContext,
         _ token: [UInt8]?,
         _ raw: UnsafeRawBufferPointer
-    ) -> Destination {
+    ) -> RequestDestination {
         self.use(route, raw)
         let access = self.connection.listener.access(by: route)
-        let isPreflight = access?.origins != nil && CrossOrigins.isPreflight(self.view(raw))
+        let isPreflight = access?.origins != nil && CORSFilter.isPreflight(self.view(raw))
         let gate = isPreflight ? nil : access?.gate
         let names = gate == nil ? nil : access?.identityNames
         let limits = search.postponed.isEmpty ? route.limits : search.postponed + route.limits
         let verdict = self.ask(limits, raw, awaiting: names)
         if let refusal = verdict.refusal { return .refusal(refusal) }
         let pools = self.connection.listener.pools
-        if isPreflight { return .answer(CrossOrigins.preflightAnswer) }
+        if isPreflight { return .answer(CORSFilter.preflightAnswer) }
         guard let access, let gate else { return self.lead(by: route, to: pools, raw) }
-        let gated = GatedRoute(actions: route, access: access, pools: pools, postponed: verdict.postponed)
+        let gated = ProtectedRoute(actions: route, access: access, pools: pools, postponed: verdict.postponed)
         return self.authenticate(for: gated, by: gate, token, raw)
     }
 
     /// Continues a route after successful authentication.
     ///
     /// Everything that may depend on the identity happens here: limits, templates and pool selection.
-    func goOn(by route: GatedRoute, _ raw: UnsafeRawBufferPointer) -> Destination {
+    func goOn(by route: ProtectedRoute, _ raw: UnsafeRawBufferPointer) -> RequestDestination {
         if self.identity.fields != nil, let templates = route.actions.templates {
             self.write(templates, route.access, raw)
         }
@@ -44,18 +44,18 @@ extension Exchange {
     /// Returns a static file or else the route's target.
     ///
     /// The route's pool indices refer to `pools`.
-    private func lead(by route: RouteActions, to pools: [LoopPool], _ raw: UnsafeRawBufferPointer) -> Destination {
+    private func lead(by route: RouteActions, to pools: [LoopPool], _ raw: UnsafeRawBufferPointer) -> RequestDestination {
         self.findFile(for: route, among: pools, raw) ?? self.leadOn(by: route, to: pools, raw)
     }
 
     /// Returns the destination for the route's target, when no static file matched.
-    func leadOn(by route: RouteActions, to pools: [LoopPool], _ raw: UnsafeRawBufferPointer) -> Destination {
+    func leadOn(by route: RouteActions, to pools: [LoopPool], _ raw: UnsafeRawBufferPointer) -> RequestDestination {
         if let written = self.extras?.written {
-            if written.isRefused { return .refusal(Refusal(.malformedRequest)) }
+            if written.isRefused { return .refusal(RequestRejection(.malformedRequest)) }
             if let answer = written.answer { return .answer(answer) }
         }
         let index: Int
-        var forwarding = Forwarding(mirror: route.mirror.map { MirrorTarget($0, among: pools) })
+        var forwarding = ForwardingOptions(mirror: route.mirror.map { MirrorTarget($0, among: pools) })
         switch route.target {
         case .pool(let pool): index = pool
         case .split(let split):
@@ -66,7 +66,7 @@ extension Exchange {
             forwarding.hasSplitCookie = hasCookie
         case .named(let pool):
             // This fails only if the pool name depends on the authenticated identity.
-            guard let pool = pool.index(for: self.view(raw)) else { return .refusal(Refusal(.noRoute)) }
+            guard let pool = pool.index(for: self.view(raw)) else { return .refusal(RequestRejection(.noRoute)) }
             index = pool
         case .redirect(let redirect):
             // A redirect fails only if the request has no host.
@@ -87,17 +87,17 @@ extension Exchange {
         let cookie = SplitCookie.value(in: request)
         if let number = cookie.flatMap(SplitCookie.number) { return (number, true) }
         if let key = split.key.ownKey(request) { return (WeightedSplit.spread(key), cookie != nil) }
-        let number = WeightedSplit.spread(HashSource.clientKey(request.client.address))
+        let number = WeightedSplit.spread(HashKeySource.clientKey(request.client.address))
         self.changeAnswer(adding: SplitCookie.fields(number, for: request))
         return (number, cookie != nil)
     }
 
     /// Rejects a request with 400 if its path is ambiguous or routing exceeds its budget.
-    func refuseUnclear(_ request: RequestView) -> Destination {
+    func refuseUnclear(_ request: RequestView) -> RequestDestination {
         let hasClearPath = RequestPath.isClear(request.path)
         let cause = hasClearPath ? "route matching exceeded its budget" : "ambiguous request path"
-        self.useExtras().fault = AnswerFault(cause)
-        return .refusal(Refusal(.malformedRequest))
+        self.useExtras().fault = InvalidResponseError(cause)
+        return .refusal(RequestRejection(.malformedRequest))
     }
 
     // MARK: Settings and templates
@@ -114,7 +114,7 @@ extension Exchange {
         if case .actions(let index, let group) = target {
             self.use(router.actions(index, group: group), raw)
         } else if target == .unresolved {
-            _ = ChangedHead.use(.resolved, for: self, raw) { self.useRouteOfRefusal($0) }
+            _ = EditedRequestHead.use(.resolved, for: self, raw) { self.useRouteOfRefusal($0) }
         }
     }
 
@@ -132,7 +132,7 @@ extension Exchange {
     }
 
     /// Renders the route's templates, replacing earlier results.
-    private func write(_ templates: RouteTemplates, _ access: RouteAccess?, _ raw: UnsafeRawBufferPointer) {
+    private func write(_ templates: RouteTemplates, _ access: RouteAccessPolicy?, _ raw: UnsafeRawBufferPointer) {
         let known = self.extras?.written?.requestID
         let requestID = templates.needsRequestID ? known ?? RequestID.make(for: self.view(raw)) : ""
         var written = templates.write(self.view(raw), requestID: requestID)
@@ -143,13 +143,13 @@ extension Exchange {
         }
     }
 
-    private func write(_ origins: CrossOriginRules, _ raw: UnsafeRawBufferPointer) {
-        self.write(CrossOrigins.lines(of: origins, for: self.view(raw)))
+    private func write(_ origins: CORSRules, _ raw: UnsafeRawBufferPointer) {
+        self.write(CORSFilter.lines(of: origins, for: self.view(raw)))
     }
 
-    private func write(_ lines: [CrossOriginRules.Line]) {
+    private func write(_ lines: [CORSRules.Line]) {
         self.changeAnswer(
-            dropping: CrossOriginRules.fieldNames,
+            dropping: CORSRules.fieldNames,
             adding: lines.map { ($0.name, Array($0.value.utf8)) }
         )
     }
@@ -157,37 +157,37 @@ extension Exchange {
     /// Adds the listener's CORS headers for a request without a route, and returns its destination.
     ///
     /// A preflight succeeds if the rules apply to all routes, so that the page can see the actual "no route" error.
-    func withOpenOrigins(_ destination: Destination, _ raw: UnsafeRawBufferPointer) -> Destination {
+    func withOpenOrigins(_ destination: RequestDestination, _ raw: UnsafeRawBufferPointer) -> RequestDestination {
         guard let origins = self.connection.listener.settings.origins else { return destination }
         self.extras?.written?.responseChanges = nil
         self.write(origins.rules, raw)
-        guard case .nobody(.noRoute) = destination, origins.holdForAll, CrossOrigins.isPreflight(self.view(raw)) else {
+        guard case .nobody(.noRoute) = destination, origins.holdForAll, CORSFilter.isPreflight(self.view(raw)) else {
             return destination
         }
-        return .answer(CrossOrigins.preflightAnswer)
+        return .answer(CORSFilter.preflightAnswer)
     }
 
     /// Adds CORS headers so that scripts can read the error for an oversized or malformed head.
     func openToOrigin(of head: ByteBuffer) {
         guard let rules = self.connection.listener.settings.origins?.rules,
-            let origin = head.withUnsafeReadableBytes({ FieldLines.list(of: "origin", in: $0) })
+            let origin = head.withUnsafeReadableBytes({ HeaderLines.list(of: "origin", in: $0) })
         else { return }
         self.write(rules.answer(to: origin))
     }
 
     /// Changes response headers in addition to the route's changes, for proxied and local responses.
-    func changeAnswer(dropping names: [String] = [], adding lines: [FieldLine]) {
+    func changeAnswer(dropping names: [String] = [], adding lines: [RawHeader]) {
         let extras = self.useExtras()
-        var written = extras.written ?? RouteTemplates.Written()
+        var written = extras.written ?? RouteTemplates.Expansion()
         let present = written.responseChanges ?? self.route?.responseChanges
-        written.responseChanges = HeadChanges(present, dropping: names, adding: lines)
+        written.responseChanges = HeaderEdits(present, dropping: names, adding: lines)
         extras.written = written
     }
 }
 
 /// The ID that identifies a request in logs, in error pages and to backends.
 enum RequestID {
-    private static let field = RequestField("x-request-id")
+    private static let field = RequestHeaderLookup("x-request-id")
 
     /// A trusted proxy's X-Request-ID, or else a random number.
     static func make(for request: RequestView) -> String {
@@ -206,9 +206,9 @@ enum RequestID {
 }
 
 /// A matched route, saved while its request awaits authentication.
-struct GatedRoute {
+struct ProtectedRoute {
     let actions: RouteActions
-    let access: RouteAccess
+    let access: RouteAccessPolicy
     /// The pools that the route's indices refer to, retained across a reload.
     let pools: [LoopPool]
     /// See ``Admission/Verdict/deferredLimits``.

@@ -6,7 +6,7 @@ import Routing
 /// Saves a request's head and decodes its body for routing, without consuming the connection's input.
 ///
 /// The original body bytes are forwarded unchanged once a backend is picked.
-struct HeldBody {
+struct RoutingBodyInspector {
     enum Progress: Equatable {
         case needsMore
         case complete

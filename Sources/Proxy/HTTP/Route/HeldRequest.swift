@@ -5,7 +5,7 @@ import Routing
 /// A request that is suspended until an asynchronous operation determines its destination.
 ///
 /// Confined to its event loop, which makes the unchecked conformance sound.
-class HeldRequest: @unchecked Sendable {
+class SuspendedRequest: @unchecked Sendable {
     final let exchange: Exchange
     private final let head: ByteBuffer
     private final let headLimits: HeadLimits
@@ -32,7 +32,7 @@ class HeldRequest: @unchecked Sendable {
     }
 
     /// Resumes the request if it is still waiting, with the destination that `decide` returns for its head.
-    final func goOn(_ decide: (Exchange, UnsafeRawBufferPointer) -> Destination) {
+    final func goOn(_ decide: (Exchange, UnsafeRawBufferPointer) -> RequestDestination) {
         guard self.isWaiting else { return }
         let exchange = self.exchange
         let (connection, now) = (exchange.connection, exchange.worker.now)
@@ -62,8 +62,8 @@ extension Exchange {
     }
 
     /// Suspends the request, or rejects it if buffer memory is exhausted.
-    func hold(_ pause: Pause) -> Destination {
-        guard self.worker.mayHold else { return .refusal(Refusal(.resourcesExhausted)) }
+    func hold(_ pause: Suspension) -> RequestDestination {
+        guard self.worker.mayHold else { return .refusal(RequestRejection(.resourcesExhausted)) }
         self.worker.heldBytes += pause.heldBytes
         self.useExtras().pause = pause
         return .later

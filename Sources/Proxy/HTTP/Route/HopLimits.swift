@@ -6,8 +6,8 @@ import Routing
 /// Detects forwarding loops and enforces `Max-Forwards`.
 enum HopLimits {
     /// Returns the loop detection token added to requests for this pool.
-    static func mark(of exchange: Exchange, _ pool: LoopPool) -> LoopMark {
-        LoopMark(place: exchange.connection.listener.settings.loopMark.bytes, pool: pool.settings.loopMark.bytes)
+    static func mark(of exchange: Exchange, _ pool: LoopPool) -> CDNLoopToken {
+        CDNLoopToken(place: exchange.connection.listener.settings.loopMark.bytes, pool: pool.settings.loopMark.bytes)
     }
 
     enum Verdict {
@@ -16,14 +16,14 @@ enum HopLimits {
         /// The request has already passed through here.
         case looping
         /// `Max-Forwards` is 0, so this node responds.
-        case answered(RouteAnswer)
+        case answered(RouteResponse)
     }
 
     /// Checks the just-parsed request for the loop token and `Max-Forwards`.
     static func verdict(
         on parser: HeadParser,
         _ raw: UnsafeRawBufferPointer,
-        _ mark: @autoclosure () -> LoopMark
+        _ mark: @autoclosure () -> CDNLoopToken
     ) -> Verdict {
         if parser.hasLoopField, parser.hasTaken(mark(), in: raw) { return .looping }
         let method = parser.request.method
@@ -35,15 +35,15 @@ enum HopLimits {
     }
 }
 
-extension RouteAnswer {
+extension RouteResponse {
     /// The response to an OPTIONS request addressed to this node.
-    fileprivate static var toOptions: RouteAnswer {
-        RouteAnswer(status: 200, head: Array("HTTP/1.1 200 OK\r\nContent-Length: 0\r\n".utf8))
+    fileprivate static var toOptions: RouteResponse {
+        RouteResponse(status: 200, head: Array("HTTP/1.1 200 OK\r\nContent-Length: 0\r\n".utf8))
     }
 
     /// The response to a TRACE request addressed to this node: the request without sensitive headers (RFC 9110 section
     /// 9.3.8).
-    fileprivate static func reflecting(_ parser: HeadParser, _ raw: UnsafeRawBufferPointer) -> RouteAnswer {
+    fileprivate static func reflecting(_ parser: HeadParser, _ raw: UnsafeRawBufferPointer) -> RouteResponse {
         var body: [UInt8] = []
         let request = parser.request
         body += request.methodName.slice(of: raw)
@@ -58,6 +58,6 @@ extension RouteAnswer {
         }
         body += "\r\n".utf8
         let head = "HTTP/1.1 200 OK\r\nContent-Type: message/http\r\nContent-Length: \(body.count)\r\n"
-        return RouteAnswer(status: 200, head: Array(head.utf8), body: body)
+        return RouteResponse(status: 200, head: Array(head.utf8), body: body)
     }
 }

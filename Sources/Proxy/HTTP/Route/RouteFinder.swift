@@ -3,10 +3,10 @@ import Routing
 
 /// The "route" phase: matches a request against a listener's routes.
 enum RouteFinder {
-    enum Finding {
-        case route(FoundRoute)
+    enum RoutingResult {
+        case route(RouteMatchResult)
         /// The path must be normalized before routes and the backend see it.
-        case otherPath(PathSpelling)
+        case otherPath(PathNormalization)
     }
 
     /// Returns the first matching route, or the normalization that the path needs first.
@@ -16,8 +16,8 @@ enum RouteFinder {
         _ request: RequestView,
         body: RequestBodyView,
         by router: Router,
-        budget: ScanBudget
-    ) -> Finding {
+        budget: MatchBudget
+    ) -> RoutingResult {
         let found = router.find(request, body: body, budget: budget)
         if found.target == .unresolved { return .otherPath(.resolved) }
         if router.looksAtPath, RequestPath.extraSlashes(request.parser.request.path.slice(of: request.bytes)) > 0,
@@ -35,7 +35,7 @@ enum RouteFinder {
 }
 
 /// A normalization of the request path.
-enum PathSpelling {
+enum PathNormalization {
     /// Resolves `.` and `..` segments.
     case resolved
     case withOneSlash
@@ -50,7 +50,7 @@ enum PathSpelling {
 }
 
 /// State carried over from earlier phases and earlier routing passes.
-struct RouteSearch {
+struct RoutingContext {
     let body: RequestBodyView
     /// The routing budget already spent; see ``ScanBudget/used``.
     var cost: Int64 = 0
@@ -59,23 +59,23 @@ struct RouteSearch {
 }
 
 /// How a request is served, as decided before the "pick" phase.
-enum Destination {
+enum RequestDestination {
     /// A backend of the exchange's pool.
-    case pool(Forwarding)
+    case pool(ForwardingOptions)
     /// A direct response.
-    case answer(RouteAnswer)
+    case answer(RouteResponse)
     /// A static file from the route's directory.
-    case file(RouteAnswer, FileBody)
+    case file(RouteResponse, FileBody)
     /// An error response, because the request was rejected.
-    case refusal(Refusal)
+    case refusal(RequestRejection)
     /// An error response, because no route applies.
-    case nobody(AnswerReason)
+    case nobody(LocalResponseReason)
     /// Not known yet; see ``ExchangeExtras/suspension``.
     case later
 }
 
 /// Options for a request that is forwarded to a backend.
-struct Forwarding {
+struct ForwardingOptions {
     /// The pool that receives a copy, if any.
     var mirror: MirrorTarget?
     /// Whether the request has a traffic split cookie, which is not forwarded.

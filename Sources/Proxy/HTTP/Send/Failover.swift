@@ -16,20 +16,20 @@ enum Failover {
         /// Open a dedicated connection to the same backend.
         case reconnect(LoopBackend, LoopPool)
         /// Pick a backend again, and fail with this reason if none is left.
-        case pick(LoopPool, orAnswer: AnswerReason)
+        case pick(LoopPool, orAnswer: LocalResponseReason)
         /// No backend is left.
         ///
         /// Wait for one to recover, or fail with this reason.
-        case lackBackend(LoopPool, AnswerReason)
+        case lackBackend(LoopPool, LocalResponseReason)
         /// End the exchange.
         ///
         /// The reason is nil if the response is complete.
-        case finish(AnswerReason?)
+        case finish(LocalResponseReason?)
         /// Send this error, or abort the client connection if the response has started.
-        case giveUp(AnswerReason)
+        case giveUp(LocalResponseReason)
     }
 
-    static func connectFailed(_ exchange: Exchange, _ reason: AnswerReason, now: UInt64) -> Step {
+    static func connectFailed(_ exchange: Exchange, _ reason: LocalResponseReason, now: UInt64) -> Step {
         guard let pool = exchange.pool else { return .wait }
         exchange.backend?.counts.connectFailures &+= 1
         return self.attemptFailed(exchange, .connect(reason), pool: pool, now: now)
@@ -50,7 +50,7 @@ enum Failover {
             if Hedge.fallBack(exchange, after: .connection(.responseIncomplete), now: now) { return .wait }
             return self.backendFailed(exchange, .responseIncomplete)
         }
-        if let failure = error as? StreamFailure {
+        if let failure = error as? HTTP2BackendError {
             return self.streamFailed(exchange, failure, pool: pool, now: now)
         }
         // With TLS 1.3, a backend rejects a missing or invalid client certificate only after the handshake.
@@ -83,7 +83,7 @@ enum Failover {
     static func attemptFailed(
         _ exchange: Exchange,
         _ failure: ExchangeStateMachine.AttemptFailure,
-        because reason: AnswerReason? = nil,
+        because reason: LocalResponseReason? = nil,
         pool: LoopPool,
         now: UInt64
     ) -> Step {
@@ -92,7 +92,7 @@ enum Failover {
         if Hedge.fallBack(exchange, after: fault, mayBeAskedAgain: isStale, now: now) { return .wait }
         let action = exchange.machine.attemptFailed(
             failure,
-            isAffordable: Retrying.acquire(for: exchange, pool: pool, now: now)
+            isAffordable: RetryHandler.acquire(for: exchange, pool: pool, now: now)
         )
         guard let failed = exchange.backend else { return .wait }
         exchange.endAttempt()
@@ -131,7 +131,7 @@ enum Failover {
     ) {
         exchange.record.retries += 1
         backend.counts.retries &+= 1
-        if exchange.span != nil { Spans.note(failure, of: backend, in: exchange, isHedge: isHedge) }
+        if exchange.span != nil { ExchangeTracing.note(failure, of: backend, in: exchange, isHedge: isHedge) }
         guard exchange.logLine != nil else { return }
         exchange.useExtras().failedAttempts.addAttempt(failure, of: backend.shared.name)
     }
@@ -161,7 +161,7 @@ enum Failover {
 
     // MARK: Final failures
 
-    static func backendFailed(_ exchange: Exchange, _ reason: AnswerReason) -> Step {
+    static func backendFailed(_ exchange: Exchange, _ reason: LocalResponseReason) -> Step {
         if exchange.attempt != nil, let backend = exchange.backend {
             exchange.pool?.recordFailure(BackendFailure(reason), backend: backend, of: exchange.requestMark)
         }
@@ -169,7 +169,7 @@ enum Failover {
     }
 
     /// Fails the exchange because the backend's response is malformed beyond repair.
-    static func answerRefused(_ exchange: Exchange, _ fault: AnswerFault) -> Step {
+    static func answerRefused(_ exchange: Exchange, _ fault: InvalidResponseError) -> Step {
         if let pool = exchange.pool, Tunnel.isWithoutWay(exchange, pool: pool) { return .giveUp(.notImplemented) }
         exchange.useExtras().fault = fault
         return self.backendFailed(exchange, .invalidResponse)
@@ -178,7 +178,7 @@ enum Failover {
     /// Handles an HTTP/2 stream that failed before any response bytes.
     private static func streamFailed(
         _ exchange: Exchange,
-        _ failure: StreamFailure,
+        _ failure: HTTP2BackendError,
         pool: LoopPool,
         now: UInt64
     ) -> Step {
@@ -189,7 +189,7 @@ enum Failover {
         case .noTunnels where Hedge.fallBack(exchange, now: now): return .wait
         case .malformed(let fault): return self.answerRefused(exchange, fault)
         case .otherProtocol:
-            return self.answerRefused(exchange, AnswerFault("backend did not negotiate HTTP/2"))
+            return self.answerRefused(exchange, InvalidResponseError("backend did not negotiate HTTP/2"))
         case .noTunnels:
             // The backend does not support extended CONNECT, so retry on a new HTTP/1.1 connection.
             guard let backend = exchange.backend else { return .wait }
@@ -201,7 +201,7 @@ enum Failover {
 
 extension ExchangeStateMachine.AttemptFailure {
     /// The error to report if no other backend is left.
-    var reason: AnswerReason {
+    var reason: LocalResponseReason {
         switch self {
         case .connect(let reason): reason
         case .closed, .reset, .refused: .connectionTerminated

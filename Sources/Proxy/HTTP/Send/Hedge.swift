@@ -73,8 +73,8 @@ enum Hedge {
             bytes.writeBuffer(&arrived)
             arrived = bytes
         }
-        var progress = attempt?.progress ?? HeadProgress()
-        let limits = AnswerReader.limits
+        var progress = attempt?.progress ?? HeadScanProgress()
+        let limits = ResponseReader.limits
         let verdict = arrived.withUnsafeReadableBytes { raw -> Verdict in
             guard progress.mayBeComplete(raw, limits: limits) else { return .undecided }
             switch exchange.parser.parseAnswer(raw, limits: limits, requestMethod: exchange.method) {
@@ -83,7 +83,7 @@ enum Hedge {
             case .failed(let error): return exchange.connection.stream != nil && error.status == 431 ? .serves : .broken
             case .complete(let length):
                 let isReason =
-                    Retrying.plan(for: exchange, pool)?.isReason(status: exchange.parser.response.status) == true
+                    RetryHandler.plan(for: exchange, pool)?.isReason(status: exchange.parser.response.status) == true
                 return isReason ? .unwanted(length: length) : .serves
             }
         }
@@ -144,7 +144,7 @@ enum Hedge {
     /// Returns whether the earlier attempt is within the response timeout, and cancels it if not.
     private static func isInTime(_ extras: ExchangeExtras, of exchange: Exchange, pool: LoopPool, now: UInt64) -> Bool {
         guard let sent = extras.earlier?.sent, let backend = extras.earlier?.backend,
-            now &- sent >= Retrying.responseTimeout(for: exchange, pool)
+            now &- sent >= RetryHandler.responseTimeout(for: exchange, pool)
         else { return true }
         self.end(of: exchange)
         pool.recordFailure(.late, backend: backend, of: exchange.requestMark)
@@ -165,8 +165,8 @@ enum Hedge {
     private static func waitAlone(_ exchange: Exchange, _ pool: LoopPool, now: UInt64) {
         // An attempt that is still connecting has its own deadline.
         guard case .attached = exchange.machine.upstream else { return }
-        let whole = Retrying.responseTimeout(for: exchange, pool)
-        let limit = Retrying.answerTimeout(for: exchange, pool)
+        let whole = RetryHandler.responseTimeout(for: exchange, pool)
+        let limit = RetryHandler.answerTimeout(for: exchange, pool)
         let waited = min(now &- exchange.record.sent, whole)
         let time = waited < limit ? limit - waited : min(limit, whole - waited)
         exchange.connection.arm(.exchange, now: now, after: time)

@@ -34,7 +34,7 @@ enum Mirroring {
         )
         if let version = pool.settings.sendProxy {
             copy.announcement = ByteBuffer(
-                bytes: ProxyHeader(route: Announcements.route(of: exchange.connection)).bytes(version)
+                bytes: ProxyProtocolHeader(route: UpstreamProxyProtocol.route(of: exchange.connection)).bytes(version)
             )
         }
         copy.logsInConnection = exchange.parser.request.logsInConnection

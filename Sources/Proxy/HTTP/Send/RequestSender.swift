@@ -10,7 +10,7 @@ enum RequestSender {
         case waits
         case needsMore
         case complete
-        case failed(AnswerReason)
+        case failed(LocalResponseReason)
     }
 
     /// Forwards the body bytes received so far.
@@ -21,7 +21,7 @@ enum RequestSender {
             return .waits
         }
         guard var bytes = connection.input.bytes.take() else { return .waits }
-        let hopNames = exchange.extras?.requestHopNames ?? FieldNames()
+        let hopNames = exchange.extras?.requestHopNames ?? HeaderNameSet()
         let result = exchange.requestBody.read(&bytes, as: .asReceived, hopNames: hopNames) { piece in
             self.keep(piece, of: exchange)
             if let extras = exchange.extras { Mirroring.append(piece, to: extras, of: exchange.worker) }
@@ -34,7 +34,7 @@ enum RequestSender {
         if length > exchange.bodySizeMax { return .failed(.bodyTooLarge) }
         switch result {
         case .complete: return .complete
-        case .needsMore: return SlowClient.keepsSending(exchange, length, now: now) ? .needsMore : .failed(.bodyTimeout)
+        case .needsMore: return SlowClientGuard.keepsSending(exchange, length, now: now) ? .needsMore : .failed(.bodyTimeout)
         case .failed: return .failed(.malformedBody)
         }
     }
@@ -62,7 +62,7 @@ extension Exchange {
         self.machine.attached(reused: upstream.isReused)
         upstream.backend.counts.requests &+= 1
         self.noteSent(now: now)
-        if upstream.announcement != nil { Announcements.send(upstream) }
+        if upstream.announcement != nil { UpstreamProxyProtocol.send(upstream) }
         if self.extras?.logsInConnection == true { self.connection.logIn(upstream) }
         if let head = self.requestHead, self.machine.request == .complete, self.replayBody == nil {
             upstream.send(head)

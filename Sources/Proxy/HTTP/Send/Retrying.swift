@@ -5,9 +5,9 @@ import NIOCore
 import Routing
 
 /// Retries triggered by a response status or a per-try timeout, as configured on the pool or route.
-enum Retrying {
+enum RetryHandler {
     /// Returns the route's retry settings, or else the pool's.
-    static func plan(for exchange: Exchange, _ pool: LoopPool) -> RetryPlan? {
+    static func plan(for exchange: Exchange, _ pool: LoopPool) -> RetryPolicy? {
         exchange.route?.retries ?? pool.settings.retries
     }
 

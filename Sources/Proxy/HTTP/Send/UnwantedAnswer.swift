@@ -5,7 +5,7 @@ import NIOCore
 /// Drains the body of a discarded response.
 ///
 /// Reading a small body to its end is cheaper than opening a new connection.
-final class UnwantedAnswer {
+final class ResponseDrainer {
     /// The largest body that is drained.
     ///
     /// Error pages are usually smaller.

@@ -10,7 +10,7 @@ final class PacketSender: SocketSource {
     private static let runMax = (bytes: 65_000, packets: 64)
 
     /// Packets that share one GSO buffer.
-    private struct Run {
+    private struct GSOBatch {
         let slot: Int
         let memory: UnsafeMutableRawPointer
         let socket: CInt
@@ -32,16 +32,16 @@ final class PacketSender: SocketSource {
     /// Separate from the receive batch, whose slots are in use while replies are written.
     private let batch = DatagramBatch()
     private unowned(unsafe) let loop: SocketLoop
-    private var run: Run?
+    private var run: GSOBatch?
 
     init(on loop: SocketLoop) { self.loop = loop }
 
     deinit { self.room.deallocate() }
 
     /// Queues the packet in ``buffer`` with the given ECN bits.
-    func send(_ count: Int, to path: DatagramPath, congestion: UInt8, by outlet: DatagramOutlet) {
+    func send(_ count: Int, to path: DatagramPath, congestion: UInt8, by outlet: DatagramReplySocket) {
         if self.run == nil { self.loop.keepForThisTurn(self) }
-        var run: Run
+        var run: GSOBatch
         if let open = self.run, open.socket == outlet.socket, open.path == path, open.congestion == congestion,
             open.hasRoom(for: count)
         {
@@ -49,7 +49,7 @@ final class PacketSender: SocketSource {
         } else {
             self.endRun()
             let (slot, memory) = self.batch.freeSlot(for: outlet)
-            run = Run(
+            run = GSOBatch(
                 slot: slot,
                 memory: memory,
                 socket: outlet.socket,

@@ -18,8 +18,8 @@ final class QUICAcceptor: @unchecked Sendable {
 
     private let sockets: QUICSockets
     private let endpoints: [QUICEndpoint]
-    private let entrance: Entrance
-    private let accepting: SharedAccepting
+    private let entrance: ConnectionDispatcher
+    private let accepting: SharedAcceptState
     private let logger: Logger
     /// The listener's handshakes on this loop when the port was opened.
     private var handshakesBefore: UInt64 = 0
@@ -29,8 +29,8 @@ final class QUICAcceptor: @unchecked Sendable {
     private init(
         _ sockets: QUICSockets,
         endpoints: [QUICEndpoint],
-        entrance: Entrance,
-        accepting: SharedAccepting,
+        entrance: ConnectionDispatcher,
+        accepting: SharedAcceptState,
         logger: Logger
     ) {
         self.sockets = sockets
@@ -47,9 +47,9 @@ final class QUICAcceptor: @unchecked Sendable {
     /// `accepting` says whether this instance accepts new connections on shared sockets.
     static func start(
         _ sockets: QUICSockets,
-        entrances: [Entrance],
-        shared: QUICShared,
-        accepting: SharedAccepting,
+        entrances: [ConnectionDispatcher],
+        shared: QUICSharedState,
+        accepting: SharedAcceptState,
         logger: Logger
     ) async -> QUICAcceptor {
         for socket in sockets.descriptors { DatagramSocket.prepareForQUIC(socket, at: sockets.address) }

@@ -24,7 +24,7 @@ final class QUICSockets: Sendable {
     /// The meaning of a lock.
     ///
     /// The raw value is the byte offset for slot 0.
-    private enum Mark: Int {
+    private enum LockKind: Int {
         case owned = 0
         case accepting = 256
     }
@@ -107,7 +107,7 @@ final class QUICSockets: Sendable {
     }
 
     /// A snapshot of slot ownership.
-    struct Review {
+    struct SlotStatus {
         /// The lowest slot that takes new connections; its owner reads the free ones.
         let caretaker: Int?
         let free: [Int]
@@ -116,7 +116,7 @@ final class QUICSockets: Sendable {
     }
 
     /// Marks this node's slots as accepting or not, and steers new connections to all instances' accepting slots.
-    func review(_ slots: [Int], accepting: Bool) -> Review {
+    func review(_ slots: [Int], accepting: Bool) -> SlotStatus {
         self.state.withLockedValue { state in
             for slot in slots { _ = self.set(.accepting, slot, to: accepting, &state) }
             let free = self.descriptors.indices.filter { !self.has(.owned, $0, state) }
@@ -129,11 +129,11 @@ final class QUICSockets: Sendable {
             let isRefused =
                 isDue && self.descriptors.count > 1
                 && !SteeringProgram(newConnectionsTo: steered).attach(to: self.descriptors[0])
-            return Review(caretaker: taking.first, free: free, isRefused: isRefused)
+            return SlotStatus(caretaker: taking.first, free: free, isRefused: isRefused)
         }
     }
 
-    private func has(_ mark: Mark, _ slot: Int, _ state: State) -> Bool {
+    private func has(_ mark: LockKind, _ slot: Int, _ state: State) -> Bool {
         if state.marks.contains(mark.rawValue + slot) { return true }
         guard self.isInherited else { return false }
         var lock = Self.lock(F_WRLCK, on: mark.rawValue + slot)
@@ -142,7 +142,7 @@ final class QUICSockets: Sendable {
     }
 
     /// False when another process has the lock.
-    private func set(_ mark: Mark, _ slot: Int, to isSet: Bool, _ state: inout State) -> Bool {
+    private func set(_ mark: LockKind, _ slot: Int, to isSet: Bool, _ state: inout State) -> Bool {
         let byte = mark.rawValue + slot
         guard state.marks.contains(byte) != isSet else { return true }
         var lock = Self.lock(isSet ? F_WRLCK : F_UNLCK, on: byte)

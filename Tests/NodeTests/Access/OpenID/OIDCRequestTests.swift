@@ -5,7 +5,7 @@ import Testing
 @Suite("Unusual requests on a listener with OIDC") struct OIDCRequestTests {
     @Test("a client cannot send an identity header with a dot for the hyphen")
     func dottedIdentityHeader() async throws {
-        try await SignInSite.run { site, browser in
+        try await OIDCTestSite.run { site, browser in
             try await browser.signIn()
             try browser.open("/", "X.Groups: admins", "X.Other: 1")
             let request = try #require(site.backend.requests.last)
@@ -15,7 +15,7 @@ import Testing
 
     @Test("cookies without spaces between them are forwarded, and the request is logged")
     func cookiesWithoutSpaces() async throws {
-        try await SignInSite.run { site, browser in
+        try await OIDCTestSite.run { site, browser in
             try await browser.signIn()
             let others = (0..<2_000).map { "c\($0)=1" }.joined(separator: ";")
             let cookies = "Cookie: \(browser.pairs);\(others)"

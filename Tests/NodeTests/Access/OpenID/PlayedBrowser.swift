@@ -4,18 +4,18 @@ import Testing
 @testable import Harness
 
 /// A mock browser that stores cookies and does not follow redirects.
-final class PlayedBrowser {
+final class MockBrowser {
     /// The cookies in the order received.
     var cookies: [(name: String, value: String)] = []
     var host = "a.example"
-    let provider: PlayedProvider
+    let provider: MockOIDCProvider
     let node: RunningNode
 
-    init(_ provider: PlayedProvider, at node: RunningNode) { (self.provider, self.node) = (provider, node) }
+    init(_ provider: MockOIDCProvider, at node: RunningNode) { (self.provider, self.node) = (provider, node) }
 
     /// A new browser with a copy of the current cookies.
-    var copy: PlayedBrowser {
-        let other = PlayedBrowser(self.provider, at: self.node)
+    var copy: MockBrowser {
+        let other = MockBrowser(self.provider, at: self.node)
         other.cookies = self.cookies
         return other
     }
@@ -81,7 +81,7 @@ final class PlayedBrowser {
     func comeBack(_ parameters: [String: String], path: String = "/oauth2", at node: RunningNode? = nil) throws
         -> Message
     {
-        let query = parameters.map { "\($0)=\(PercentText.escaped($1.utf8))" }.joined(separator: "&")
+        let query = parameters.map { "\($0)=\(PercentEncoding.escaped($1.utf8))" }.joined(separator: "&")
         return try self.open("\(path)/callback?\(query)", at: node)
     }
 
@@ -94,24 +94,24 @@ final class PlayedBrowser {
 }
 
 /// A site protected by a ``PlayedProvider``, whose backend echoes the groups that it receives.
-struct SignInSite {
+struct OIDCTestSite {
     static let key = "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=\n"
 
-    let provider: PlayedProvider
+    let provider: MockOIDCProvider
     let backend: Backend
     let directory: Harness.PrivateDirectory
 
     init() throws {
-        (self.provider, self.directory) = (try PlayedProvider(), try Harness.PrivateDirectory())
+        (self.provider, self.directory) = (try MockOIDCProvider(), try Harness.PrivateDirectory())
         self.backend = try Backend { connection in
-            while let request = try connection.request() { try connection.send(Answer.ok(request["x-groups"] ?? "")) }
+            while let request = try connection.request() { try connection.send(RawResponse.ok(request["x-groups"] ?? "")) }
         }
         _ = try self.directory.write("sticky.key", Self.key)
     }
 
     /// The OIDC client's configuration keys.
     var client: String {
-        "issuer: \"\(self.provider.issuer)\", client_id: site, client_secret: \"\(PlayedProvider.secret)\""
+        "issuer: \"\(self.provider.issuer)\", client_id: site, client_secret: \"\(MockOIDCProvider.secret)\""
     }
 
     /// The `openid` section with additional keys.
@@ -151,12 +151,12 @@ struct SignInSite {
     static func run(
         _ keys: String = "",
         routes: (Self) throws -> String = { _ in "" },
-        _ body: (Self, PlayedBrowser) async throws -> Void
+        _ body: (Self, MockBrowser) async throws -> Void
     ) async throws {
         let site = try Self()
         defer { site.end() }
         let first = try routes(site)
         let yaml = site.yaml("\(site.openID(keys)), routes: [\(first)\(first.isEmpty ? "" : ", "){pool: main}]")
-        try await serve(yaml: yaml) { try await body(site, PlayedBrowser(site.provider, at: $0)) }
+        try await serve(yaml: yaml) { try await body(site, MockBrowser(site.provider, at: $0)) }
     }
 }

@@ -8,7 +8,7 @@ import Testing
 /// A scriptable OpenID Connect provider that can also misbehave.
 ///
 /// Authorization codes and refresh tokens are single-use.
-final class PlayedProvider: Sendable {
+final class MockOIDCProvider: Sendable {
     /// JSON members that override the defaults.
     ///
     /// An empty value removes the member.
@@ -32,7 +32,7 @@ final class PlayedProvider: Sendable {
         var refusalOfBody: Int?
         /// Per path, an error status to return and a gate that delays the response.
         var failures: [String: Int] = [:]
-        var gates: [String: Gate] = [:]
+        var gates: [String: ThreadLatch] = [:]
         /// The parameters of each login, by authorization code or refresh token.
         var grants: [String: [String: String]] = [:]
         /// All codes and tokens issued.
@@ -108,7 +108,7 @@ final class PlayedProvider: Sendable {
     private func answer(_ request: Message) throws -> String {
         try self.state.now.gates[request.target]?.pass()
         let state = self.state.now
-        if let status = state.failures[request.target] { return Answer.status("\(status) No") }
+        if let status = state.failures[request.target] { return RawResponse.status("\(status) No") }
         switch request.target {
         case "/.well-known/openid-configuration":
             var facts = [
@@ -117,9 +117,9 @@ final class PlayedProvider: Sendable {
             ].mapValues { "\"\(self.issuer)\($0)\"" }
             facts["authorization_response_iss_parameter_supported"] = "true"
             facts["token_endpoint_auth_methods_supported"] = #"["client_secret_basic", "client_secret_post"]"#
-            return Answer.ok(Self.json(facts, state.facts))
-        case "/keys": return Answer.ok(self.keySet)
-        case "/person": return Answer.ok(Self.json(["sub": #""ann""#], state.userInfo))
+            return RawResponse.ok(Self.json(facts, state.facts))
+        case "/keys": return RawResponse.ok(self.keySet)
+        case "/person": return RawResponse.ok(Self.json(["sub": #""ann""#], state.userInfo))
         default: return self.answerForm(request, state)
         }
     }
@@ -136,21 +136,21 @@ final class PlayedProvider: Sendable {
         let form = Self.pairs(request.text)
         let login = "Basic " + Base64.text(of: Array("site:s3cret%20%2B%2F%3A".utf8))
         guard request["authorization"] == login || form["client_secret"] == Self.secret && state.refusalOfBody == nil
-        else { return Answer.status("\(state.refusalOfBody ?? 401) No", #"{"error": "invalid_client"}"#) }
+        else { return RawResponse.status("\(state.refusalOfBody ?? 401) No", #"{"error": "invalid_client"}"#) }
         let name = form["code"] ?? form["refresh_token"] ?? form["token"] ?? ""
         let grant = self.state.update { $0.grants.removeValue(forKey: name) }
-        if request.target == "/revoke" { return Answer.ok() }
+        if request.target == "/revoke" { return RawResponse.ok() }
         let challenge = form["code_verifier"].map { Self.encoded(SHA256.hash(Array($0.utf8))) }
         let isCode = form["grant_type"] == "authorization_code"
         guard let grant, !isCode || form["redirect_uri"] == grant["redirect_uri"],
             !isCode || !state.checksVerifier || challenge == grant["code_challenge"]
-        else { return Answer.status("400 No", #"{"error": "invalid_grant"}"#) }
+        else { return RawResponse.status("400 No", #"{"error": "invalid_grant"}"#) }
         var tokens = [
             "id_token": self.token(nonce: isCode ? grant["nonce"] : nil), "access_token": self.issue("access"),
             "refresh_token": self.issue("refresh", for: grant), "token_type": "Bearer",
         ].mapValues { "\"\($0)\"" }
         tokens["expires_in"] = "\(isCode ? state.lifetime : 3_600)"
-        return Answer.ok(Self.json(tokens, state.tokenAnswer))
+        return RawResponse.ok(Self.json(tokens, state.tokenAnswer))
     }
 
     /// A signed token for the user ann in the group ops.

@@ -8,54 +8,54 @@ import Testing
 
 /// The cases that RFC 9700, OpenID Connect Core 1.0 and Discovery 1.0 require a client to reject, with their sections.
 @Suite("OIDC rejects")
-struct SignInRefusalTests {
+struct OIDCRejectionTests {
     /// A provider's misbehavior and the expected log message.
-    struct Fault: Sendable, CustomTestStringConvertible {
+    struct ProviderDefect: Sendable, CustomTestStringConvertible {
         let testDescription: String
         let cause: String
         let status: Int
-        let make: @Sendable (inout PlayedProvider.State) -> Void
+        let make: @Sendable (inout MockOIDCProvider.State) -> Void
 
         init(
             _ name: String,
             _ cause: String,
             status: Int = 403,
-            _ make: @escaping @Sendable (inout PlayedProvider.State) -> Void
+            _ make: @escaping @Sendable (inout MockOIDCProvider.State) -> Void
         ) {
             (self.testDescription, self.cause, self.status, self.make) = (name, cause, status, make)
         }
     }
 
     private static let faultsOfTokens = [
-        Fault("no ID token", "no ID token") { $0.tokenAnswer["id_token"] = "" },
-        Fault("no JSON Web Token", "not a valid JWT") { $0.tokenAnswer["id_token"] = #""a.b""# },
-        Fault("another issuer", "issuer does not match") { $0.claims["iss"] = #""https://other.example""# },
-        Fault("no issuer", "issuer does not match") { $0.claims["iss"] = "" },
-        Fault("another audience", "audience does not match") { $0.claims["aud"] = #""other""# },
-        Fault("no audience", "audience does not match") { $0.claims["aud"] = "" },
-        Fault("two audiences without azp", "to another client") { $0.claims["aud"] = #"["site", "other"]"# },
-        Fault("another azp", "to another client") { $0.claims["azp"] = #""other""# },
-        Fault("expired", "has expired") { $0.claims["exp"] = "\(Int(WallClock.seconds) - 61)" },
-        Fault("no expiry", "lacks a sub, exp or iat claim") { $0.claims["exp"] = "" },
-        Fault("no iat", "lacks a sub, exp or iat claim") { $0.claims["iat"] = "" },
-        Fault("issued in the future", "not valid yet") { $0.claims["iat"] = "4102444800" },
-        Fault("valid in the future", "not valid yet") { $0.claims["nbf"] = "4102444800" },
-        Fault("no subject", "lacks a sub, exp or iat claim") { $0.claims["sub"] = "" },
-        Fault("another nonce", "nonce does not match") { $0.claims["nonce"] = #""other""# },
-        Fault("no nonce", "nonce does not match") { $0.claims["nonce"] = "" },
-        Fault("alg none", "algorithm is not supported") { $0.tokenHead["alg"] = #""none""# },
-        Fault("HMAC with the secret", "algorithm is not supported") { $0.tokenHead["alg"] = #""HS256""# },
-        Fault("an algorithm of another key", "signature is invalid") { $0.tokenHead["alg"] = #""RS256""# },
-        Fault("a wrong signature", "signature is invalid") { ($0.signer, $0.tokenHead["kid"]) = (1, #""0""#) },
-        Fault("an unknown key", "key ID is unknown", status: 503) { $0.signer = 1 },
-        Fault("an unknown extension", "not a valid JWT") { $0.tokenHead["crit"] = #"["x"]"# },
-        Fault("userinfo of another person", "UserInfo sub differs") { $0.userInfo["sub"] = #""bob""# },
-        Fault("userinfo of nobody", "UserInfo sub differs") { $0.userInfo["sub"] = "" },
+        ProviderDefect("no ID token", "no ID token") { $0.tokenAnswer["id_token"] = "" },
+        ProviderDefect("no JSON Web Token", "not a valid JWT") { $0.tokenAnswer["id_token"] = #""a.b""# },
+        ProviderDefect("another issuer", "issuer does not match") { $0.claims["iss"] = #""https://other.example""# },
+        ProviderDefect("no issuer", "issuer does not match") { $0.claims["iss"] = "" },
+        ProviderDefect("another audience", "audience does not match") { $0.claims["aud"] = #""other""# },
+        ProviderDefect("no audience", "audience does not match") { $0.claims["aud"] = "" },
+        ProviderDefect("two audiences without azp", "to another client") { $0.claims["aud"] = #"["site", "other"]"# },
+        ProviderDefect("another azp", "to another client") { $0.claims["azp"] = #""other""# },
+        ProviderDefect("expired", "has expired") { $0.claims["exp"] = "\(Int(WallClock.seconds) - 61)" },
+        ProviderDefect("no expiry", "lacks a sub, exp or iat claim") { $0.claims["exp"] = "" },
+        ProviderDefect("no iat", "lacks a sub, exp or iat claim") { $0.claims["iat"] = "" },
+        ProviderDefect("issued in the future", "not valid yet") { $0.claims["iat"] = "4102444800" },
+        ProviderDefect("valid in the future", "not valid yet") { $0.claims["nbf"] = "4102444800" },
+        ProviderDefect("no subject", "lacks a sub, exp or iat claim") { $0.claims["sub"] = "" },
+        ProviderDefect("another nonce", "nonce does not match") { $0.claims["nonce"] = #""other""# },
+        ProviderDefect("no nonce", "nonce does not match") { $0.claims["nonce"] = "" },
+        ProviderDefect("alg none", "algorithm is not supported") { $0.tokenHead["alg"] = #""none""# },
+        ProviderDefect("HMAC with the secret", "algorithm is not supported") { $0.tokenHead["alg"] = #""HS256""# },
+        ProviderDefect("an algorithm of another key", "signature is invalid") { $0.tokenHead["alg"] = #""RS256""# },
+        ProviderDefect("a wrong signature", "signature is invalid") { ($0.signer, $0.tokenHead["kid"]) = (1, #""0""#) },
+        ProviderDefect("an unknown key", "key ID is unknown", status: 503) { $0.signer = 1 },
+        ProviderDefect("an unknown extension", "not a valid JWT") { $0.tokenHead["crit"] = #"["x"]"# },
+        ProviderDefect("userinfo of another person", "UserInfo sub differs") { $0.userInfo["sub"] = #""bob""# },
+        ProviderDefect("userinfo of nobody", "UserInfo sub differs") { $0.userInfo["sub"] = "" },
     ]
 
     @Test("an invalid ID token or userinfo response (Core 3.1.3.7, 5.3.2)", arguments: faultsOfTokens)
-    func token(_ fault: Fault) async throws {
-        try await SignInSite.run { site, browser in
+    func token(_ fault: ProviderDefect) async throws {
+        try await OIDCTestSite.run { site, browser in
             site.provider.change(fault.make)
             #expect(try await browser.signIn().status == fault.status)
             #expect(browser.session == nil && site.backend.requests.isEmpty)
@@ -65,19 +65,19 @@ struct SignInRefusalTests {
     }
 
     private static let faultsOfFacts = [
-        Fault("another issuer", "issuer mismatch") { $0.facts["issuer"] = #""https://other.example""# },
-        Fault("no issuer", "not a JSON object with an issuer") { $0.facts["issuer"] = "" },
-        Fault("a script as URL", "lacks an HTTPS") { $0.facts["authorization_endpoint"] = #""javascript:go()""# },
-        Fault("a line break in a URL", "lacks an HTTPS") {
+        ProviderDefect("another issuer", "issuer mismatch") { $0.facts["issuer"] = #""https://other.example""# },
+        ProviderDefect("no issuer", "not a JSON object with an issuer") { $0.facts["issuer"] = "" },
+        ProviderDefect("a script as URL", "lacks an HTTPS") { $0.facts["authorization_endpoint"] = #""javascript:go()""# },
+        ProviderDefect("a line break in a URL", "lacks an HTTPS") {
             $0.facts["authorization_endpoint"] = #""https://a/\r\nA: b""#
         },
-        Fault("no keys", "lacks an HTTPS") { $0.facts["jwks_uri"] = "" },
-        Fault("PKCE without a hash", "not support PKCE") { $0.facts["code_challenge_methods_supported"] = #"["plain"]"# },
+        ProviderDefect("no keys", "lacks an HTTPS") { $0.facts["jwks_uri"] = "" },
+        ProviderDefect("PKCE without a hash", "not support PKCE") { $0.facts["code_challenge_methods_supported"] = #"["plain"]"# },
     ]
 
     @Test("invalid provider metadata (Discovery 4.3, RFC 9700 2.1.1)", arguments: faultsOfFacts)
-    func description(_ fault: Fault) async throws {
-        try await SignInSite.run { site, browser in
+    func description(_ fault: ProviderDefect) async throws {
+        try await OIDCTestSite.run { site, browser in
             site.provider.change(fault.make)
             try await browser.open { answer in
                 #expect(answer.status == 503 && answer["location"] == nil)
@@ -91,19 +91,19 @@ struct SignInRefusalTests {
         arguments: ["authorization_endpoint", "token_endpoint", "jwks_uri"]
     )
     func plainURL(name: String) throws {
-        let client = Route.OpenID.Client(issuer: "https://a.example", id: "site")
+        let client = Route.OIDC.Client(issuer: "https://a.example", id: "site")
         let good = """
             {"issuer": "https://a.example", "authorization_endpoint": "https://a.example/a",
             "token_endpoint": "https://a.example/t", "jwks_uri": "https://a.example/k"}
             """
-        _ = try ProviderFacts(document: Array(good.utf8), for: client)
+        _ = try OIDCProviderMetadata(document: Array(good.utf8), for: client)
         let bad = good.replacing("\(name)\": \"https", with: "\(name)\": \"http")
-        #expect(throws: SignInFault.self) { try ProviderFacts(document: Array(bad.utf8), for: client) }
+        #expect(throws: OIDCError.self) { try OIDCProviderMetadata(document: Array(bad.utf8), for: client) }
     }
 
     @Test("a state that is missing, modified, or from another browser or host (RFC 9700 4.7)")
     func state() async throws {
-        try await SignInSite.run { site, browser in
+        try await OIDCTestSite.run { site, browser in
             let (fresh, begun) = (browser.copy, browser.copy)
             let back = try await browser.begin()
             _ = try await begun.begin()
@@ -122,13 +122,13 @@ struct SignInRefusalTests {
 
     @Test("a state that is older than half an hour (RFC 9700 4.7)", arguments: [(60, 1), (1_801, 0)])
     func oldState(seconds: Int, codesUsed: Int) async throws {
-        try await SignInSite.run { site, browser in
+        try await OIDCTestSite.run { site, browser in
             var back = try await browser.begin()
-            let client = Route.OpenID.Client(issuer: site.provider.issuer, id: "site")
-            let seal = SignInSeal(secrets: [SymmetricKey(data: Array(0..<32))], client: client)
+            let client = Route.OIDC.Client(issuer: site.provider.issuer, id: "site")
+            let seal = OIDCSealer(secrets: [SymmetricKey(data: Array(0..<32))], client: client)
             var random = SystemRandomNumberGenerator()
             let began = WallClock.milliseconds - UInt64(seconds) * 1_000
-            let attempt = SignInAttempt(target: "/", now: began, using: &random)
+            let attempt = OIDCLoginAttempt(target: "/", now: began, using: &random)
             let context = "state a.example \(browser.cookies[0].name.suffix(22))"
             back["state"] = String(decoding: seal.seal(attempt, context: context, using: &random), as: UTF8.self)
             #expect(try browser.comeBack(back).status != 400)
@@ -138,7 +138,7 @@ struct SignInRefusalTests {
 
     @Test("an injected code, through PKCE or else the nonce (RFC 9700 4.5)", arguments: [true, false])
     func injectedCode(checksVerifier: Bool) async throws {
-        try await SignInSite.run { site, browser in
+        try await OIDCTestSite.run { site, browser in
             site.provider.change { $0.checksVerifier = checksVerifier }
             let stolen = try await browser.copy.begin()
             var back = try await browser.begin()
@@ -150,7 +150,7 @@ struct SignInRefusalTests {
 
     @Test("a replayed code and state (RFC 9700 4.2.4)")
     func usedCode() async throws {
-        try await SignInSite.run { site, browser in
+        try await OIDCTestSite.run { site, browser in
             let back = try await browser.begin("/page")
             let second = browser.copy
             try browser.comeBack(back)
@@ -161,7 +161,7 @@ struct SignInRefusalTests {
 
     @Test("a callback with a wrong or unexpectedly missing issuer (RFC 9700 4.4.2.1)", arguments: [true, false])
     func sender(isPromised: Bool) async throws {
-        try await SignInSite.run { site, browser in
+        try await OIDCTestSite.run { site, browser in
             site.provider.change { $0.facts["authorization_response_iss_parameter_supported"] = "\(isPromised)" }
             var back = try await browser.begin()
             back["iss"] = "https://other.example"
@@ -173,11 +173,11 @@ struct SignInRefusalTests {
 
     @Test("a response sent to another provider's callback (RFC 9700 4.4.2.2)")
     func mixUp() async throws {
-        let other = try PlayedProvider()
+        let other = try MockOIDCProvider()
         defer { other.stop() }
         let route =
             "{match: {path: /b}, openid: {issuer: \"\(other.issuer)\", client_id: site, path: /other}, pool: main}"
-        try await SignInSite.run(routes: { _ in route }) { site, browser in
+        try await OIDCTestSite.run(routes: { _ in route }) { site, browser in
             let back = try await browser.begin()
             #expect(try browser.comeBack(back, path: "/other").status == 400)
             #expect(other.forms(at: "/token").isEmpty && site.provider.forms(at: "/token").isEmpty)
@@ -188,7 +188,7 @@ struct SignInRefusalTests {
 
     @Test("an error or tokens instead of a code (Core 3.1.2.6, RFC 9700 2.1.2)")
     func noCode() async throws {
-        try await SignInSite.run { site, browser in
+        try await OIDCTestSite.run { site, browser in
             var back = try await browser.begin()
             for (error, status) in [("access_denied", 403), ("<b>call us</b>", 403), ("server_error", 503)] {
                 let answer = try browser.comeBack(
@@ -204,7 +204,7 @@ struct SignInRefusalTests {
 
     @Test("an open redirect (RFC 9700 4.11)")
     func openRedirect() async throws {
-        try await SignInSite.run("signed_out: \"https://a.example/bye\"") { site, first in
+        try await OIDCTestSite.run("signed_out: \"https://a.example/bye\"") { site, first in
             site.provider.change { $0.facts["end_session_endpoint"] = "" }
             let query = "?rd=https://evil.example&redirect_uri=//evil.example&post_logout_redirect_uri=//evil.example"
             for target in ["//evil.example/", "/%2Fevil.example", "/@evil.example", "/" + query] {
@@ -226,17 +226,17 @@ struct SignInRefusalTests {
     }
 
     private static let faultsOfRefreshes = [
-        Fault("another subject", "") { ($0.claims["sub"], $0.userInfo["sub"]) = (#""bob""#, #""bob""#) },
-        Fault("userinfo of another person", "") { $0.userInfo["sub"] = #""bob""# },
-        Fault("another issuer", "") { $0.claims["iss"] = #""https://other.example""# },
-        Fault("another audience", "") { $0.claims["aud"] = #""other""# },
-        Fault("another nonce", "") { $0.claims["nonce"] = #""other""# },
-        Fault("a token that was revoked", "") { $0.grants = [:] },
+        ProviderDefect("another subject", "") { ($0.claims["sub"], $0.userInfo["sub"]) = (#""bob""#, #""bob""#) },
+        ProviderDefect("userinfo of another person", "") { $0.userInfo["sub"] = #""bob""# },
+        ProviderDefect("another issuer", "") { $0.claims["iss"] = #""https://other.example""# },
+        ProviderDefect("another audience", "") { $0.claims["aud"] = #""other""# },
+        ProviderDefect("another nonce", "") { $0.claims["nonce"] = #""other""# },
+        ProviderDefect("a token that was revoked", "") { $0.grants = [:] },
     ]
 
     @Test("an invalid refresh response, which ends the session (Core 12.2)", arguments: faultsOfRefreshes)
-    func refresh(_ fault: Fault) async throws {
-        try await SignInSite.run { site, browser in
+    func refresh(_ fault: ProviderDefect) async throws {
+        try await OIDCTestSite.run { site, browser in
             site.provider.change { $0.lifetime = 2 }
             #expect(try await browser.signIn().status == 303)
             site.provider.change(fault.make)
@@ -249,7 +249,7 @@ struct SignInRefusalTests {
 
     @Test("an access token of an unknown type (RFC 6749 7.1)")
     func tokenType() async throws {
-        try await SignInSite.run { site, browser in
+        try await OIDCTestSite.run { site, browser in
             site.provider.change { $0.tokenAnswer["token_type"] = #""DPoP""# }
             try await browser.signIn()
             #expect(try browser.isSignedIn())

@@ -3,7 +3,7 @@ import Testing
 @testable import Harness
 
 @Suite("OIDC sessions")
-struct SignInSessionTests {
+struct OIDCSessionTests {
     private static let facts = "/.well-known/openid-configuration"
     private static let manyGroups = "[\((0..<2_000).map { "\"group-of-people-\($0)\", " }.joined())\"ops\"]"
 
@@ -12,19 +12,19 @@ struct SignInSessionTests {
     /// The browser uses the first by default.
     private func withThree(
         _ keys: String = "",
-        _ body: (SignInSite, PlayedBrowser, [RunningNode], _ start: (String) async throws -> RunningNode) async throws
+        _ body: (OIDCTestSite, MockBrowser, [RunningNode], _ start: (String) async throws -> RunningNode) async throws
             -> Void
     ) async throws {
-        let site = try SignInSite()
+        let site = try OIDCTestSite()
         defer { site.end() }
         try await withCluster(pools: site.pools, listener: site.openID(keys)) { cluster in
-            let file = try cluster.write("cluster.key", SignInSite.key)
+            let file = try cluster.write("cluster.key", OIDCTestSite.key)
             func start(_ name: String) async throws -> RunningNode {
                 try await cluster.start(name, keys: "key_file: \(file)")
             }
             let nodes = [try await start("a"), try await start("b"), try await start("c")]
             for node in nodes { try await node.untilLiving("a", "b", "c") }
-            try await body(site, PlayedBrowser(site.provider, at: nodes[0]), nodes, start)
+            try await body(site, MockBrowser(site.provider, at: nodes[0]), nodes, start)
         }
     }
 
@@ -43,7 +43,7 @@ struct SignInSessionTests {
     @Test("one node refreshes a session for all, and old cookies stay valid")
     func refreshOnce() async throws {
         try await self.withThree { site, browser, nodes, _ in
-            let gate = Gate()
+            let gate = ThreadLatch()
             site.provider.change { $0.lifetime = 2 }
             try await browser.signIn()
             site.provider.change { ($0.claims["groups"], $0.gates["/token"]) = (#"["dev"]"#, gate) }
@@ -78,7 +78,7 @@ struct SignInSessionTests {
 
     @Test("a lost large session requires a new login, and an oversized one is rejected")
     func lostSession() async throws {
-        try await SignInSite.run { site, browser in
+        try await OIDCTestSite.run { site, browser in
             site.provider.change { $0.claims["groups"] = Self.manyGroups }
             try await browser.signIn()
             #expect(try browser.isSignedIn())
@@ -96,7 +96,7 @@ struct SignInSessionTests {
 
     @Test("a request after a long idle period waits for the refresh")
     func lateRequest() async throws {
-        try await SignInSite.run("allow: {groups: ops}") { site, browser in
+        try await OIDCTestSite.run("allow: {groups: ops}") { site, browser in
             site.provider.change { $0.lifetime = 2 }
             try await browser.signIn()
             site.provider.change { $0.claims["groups"] = #"["dev"]"# }
@@ -111,7 +111,7 @@ struct SignInSessionTests {
 
     @Test("a session expires even if the browser keeps the cookie")
     func end() async throws {
-        try await SignInSite.run("session: 1s") { site, browser in
+        try await OIDCTestSite.run("session: 1s") { site, browser in
             try await browser.signIn()
             #expect(browser.session != nil)
             _ = try site.provider.authorize(try await browser.open { $0.status == 303 })
@@ -120,13 +120,13 @@ struct SignInSessionTests {
 
     @Test("logout revokes the token and redirects to the provider, unless it is cross-site")
     func signOut() async throws {
-        try await SignInSite.run("signed_out: \"https://a.example/bye\"") { site, browser in
+        try await OIDCTestSite.run("signed_out: \"https://a.example/bye\"") { site, browser in
             try await browser.signIn()
             let question = try browser.open("/oauth2/sign_out", "Sec-Fetch-Site: cross-site")
             #expect(try question.text.contains("Sign out?") && browser.isSignedIn())
             let copy = browser.copy
             let place = try browser.open("/oauth2/sign_out", "Sec-Fetch-Site: same-origin")["location"]
-            let (asked, given) = (PlayedProvider.pairs(place), site.provider.state.now.secrets)
+            let (asked, given) = (MockOIDCProvider.pairs(place), site.provider.state.now.secrets)
             // The code, then the tokens: ID, access and refresh.
             try #require(place?.hasPrefix(site.provider.issuer + "/leave?") == true && given.count == 4)
             #expect(asked["id_token_hint"] == given[1] && asked["post_logout_redirect_uri"] == "https://a.example/bye")
@@ -137,10 +137,10 @@ struct SignInSessionTests {
 
     @Test("sessions survive a reload and a new key, and end when their key is removed")
     func keys() async throws {
-        try await SignInSite.run { site, browser in
+        try await OIDCTestSite.run { site, browser in
             try await browser.signIn()
-            let new = SignInSite.key.replacing("AAEC", with: "BBEC")
-            for (keys, isKept) in [(SignInSite.key, true), (new + SignInSite.key, true), (new, false)] {
+            let new = OIDCTestSite.key.replacing("AAEC", with: "BBEC")
+            for (keys, isKept) in [(OIDCTestSite.key, true), (new + OIDCTestSite.key, true), (new, false)] {
                 _ = try site.directory.write("sticky.key", keys)
                 await browser.node.reloadAsItIs()
                 #expect(try browser.isSignedIn() == isKept)
@@ -153,7 +153,7 @@ struct SignInSessionTests {
         arguments: ["gone", "500", "slow"]
     )
     func away(trouble: String) async throws {
-        try await SignInSite.run { site, browser in
+        try await OIDCTestSite.run { site, browser in
             site.provider.change { $0.lifetime = 2 }
             let (stranger, halfway) = (browser.copy, browser.copy)
             let back = try await halfway.begin()
@@ -161,7 +161,7 @@ struct SignInSessionTests {
             if trouble == "gone" { site.provider.stop() }
             site.provider.change { state in
                 for path in [Self.facts, "/token"] {
-                    if trouble == "slow" { state.gates[path] = Gate() } else { state.failures[path] = 500 }
+                    if trouble == "slow" { state.gates[path] = ThreadLatch() } else { state.failures[path] = 500 }
                 }
             }
             let page = try await stranger.open { $0.status != 303 }
@@ -175,7 +175,7 @@ struct SignInSessionTests {
 
     @Test("a rotated provider key is fetched, and an unpublished one ends no session", arguments: [true, false])
     func newKey(isShown: Bool) async throws {
-        try await SignInSite.run { site, browser in
+        try await OIDCTestSite.run { site, browser in
             let other = browser.copy
             site.provider.change { $0.lifetime = 2 }
             try await browser.signIn()

@@ -3,17 +3,17 @@ import Testing
 @testable import Harness
 
 @Suite("OIDC login")
-struct SignInTests {
+struct OIDCLoginTests {
     @Test("a user logs in with the authorization code flow and PKCE, and returns to the requested page")
     func steps() async throws {
-        try await SignInSite.run { site, browser in
+        try await OIDCTestSite.run { site, browser in
             let first = try await browser.open("/report?a=1&b=%26") { $0.status != 503 }
-            let asked = PlayedProvider.pairs(first["location"])
+            let asked = MockOIDCProvider.pairs(first["location"])
             #expect(asked["response_type"] == "code" && asked["code_challenge_method"] == "S256")
             #expect(
                 asked["redirect_uri"] == "http://a.example/oauth2/callback" && asked["scope"] == "openid email profile"
             )
-            let next = PlayedProvider.pairs(try browser.open("/report?a=1&b=%26")["location"])
+            let next = MockOIDCProvider.pairs(try browser.open("/report?a=1&b=%26")["location"])
             for name in ["state", "nonce", "code_challenge"] {
                 #expect(asked[name] != nil && asked[name] != next[name])
             }
@@ -33,7 +33,7 @@ struct SignInTests {
 
     @Test("API clients and scripts get 401, and browsers are redirected to log in")
     func programs() async throws {
-        try await SignInSite.run { site, browser in
+        try await OIDCTestSite.run { site, browser in
             _ = try await browser.begin()
             let client = try browser.node.client()
             for answer in [try client.get("/", "Accept: */*"), try browser.open(mode: "cors")] {
@@ -46,13 +46,13 @@ struct SignInTests {
 
     @Test("JWTs are accepted alongside sessions, under the same rules")
     func tokens() async throws {
-        let site = try SignInSite()
+        let site = try OIDCTestSite()
         defer { site.end() }
         let keys = try site.directory.write("keys", site.provider.keySet)
         let routes = "routes: [{match: {path: /people}, jwt: off, pool: main}, {pool: main}]"
         let yaml = site.yaml("\(site.openID("allow: {groups: ops}")), jwt: {jwks_file: \(keys)}, \(routes)")
         try await serve(yaml: yaml) { (node: RunningNode) async throws in
-            let (browser, client) = (PlayedBrowser(site.provider, at: node), try node.client())
+            let (browser, client) = (MockBrowser(site.provider, at: node), try node.client())
             let bearer = "Authorization: Bearer \(site.provider.token())"
             #expect(try client.get("/", bearer, "X-Groups: root").text == "ops")
             #expect(try client.get("/", bearer + "A").status == 401 && client.get("/people", bearer).status == 401)
@@ -67,7 +67,7 @@ struct SignInTests {
 
     @Test("each of a hundred concurrent tabs returns to its original page")
     func tabs() async throws {
-        try await SignInSite.run { site, browser in
+        try await OIDCTestSite.run { site, browser in
             var backs: [[String: String]] = []
             for (number, tab) in (0..<100).map({ ($0, browser.copy) }) {
                 backs.append(try await tab.begin("/\(number)"))
@@ -84,7 +84,7 @@ struct SignInTests {
 
     @Test("an unauthenticated POST returns to the form after login, and its body reaches no backend")
     func post() async throws {
-        try await SignInSite.run { site, browser in
+        try await OIDCTestSite.run { site, browser in
             _ = try await browser.begin()
             let answer = try browser.open("/save", "Referer: http://a.example/form?id=7", method: "POST")
             #expect(answer.status == 303 && site.backend.requests.isEmpty)
@@ -97,7 +97,7 @@ struct SignInTests {
 
     @Test("a long URL is not sent to the provider, and a longer one loses its query", arguments: [2_500, 3_000])
     func longURL(size: Int) async throws {
-        try await SignInSite.run { _, browser in
+        try await OIDCTestSite.run { _, browser in
             let target = "/search?q=" + String(repeating: "x", count: size)
             let back = try await browser.begin(target)
             #expect(back["state"]?.count ?? 0 < 300)
@@ -112,7 +112,7 @@ struct SignInTests {
             {match: {path: /open}, openid: off, pool: main},
                 {match: {path: /own}, request_headers: {set: {x-a: b}, remove: x-c}, pool: main}
             """
-        try await SignInSite.run(routes: { _ in routes }) { site, browser in
+        try await OIDCTestSite.run(routes: { _ in routes }) { site, browser in
             site.provider.change {
                 $0.claims["groups"] = #"["a,admins", "b\r\nX-Admin: 1"]"#
                 $0.claims["email_verified"] = "false"
@@ -130,7 +130,7 @@ struct SignInTests {
         }
     }
 
-    private static let people: [(rule: String, claims: PlayedProvider.Changes, isAllowed: Bool)] = [
+    private static let people: [(rule: String, claims: MockOIDCProvider.Changes, isAllowed: Bool)] = [
         ("{groups: [dev, ops], domains: [example.com]}", [:], true),
         ("{groups: ops, domains: other.example}", [:], false),
         ("[{groups: dev}, {emails: Ann@Example.com}]", [:], true),
@@ -145,8 +145,8 @@ struct SignInTests {
     ]
 
     @Test("allow restricts access by claims", arguments: people)
-    func allow(rule: String, claims: PlayedProvider.Changes, isAllowed: Bool) async throws {
-        try await SignInSite.run("allow: \(rule)") { site, browser in
+    func allow(rule: String, claims: MockOIDCProvider.Changes, isAllowed: Bool) async throws {
+        try await OIDCTestSite.run("allow: \(rule)") { site, browser in
             site.provider.change { $0.claims = claims }
             try await browser.signIn()
             let page = try browser.open()
@@ -157,7 +157,7 @@ struct SignInTests {
 
     @Test("a route applies its rules to the listener's sessions, unless its sessions are shorter")
     func routes() async throws {
-        try await SignInSite.run { site in
+        try await OIDCTestSite.run { site in
             "{match: {path: /admin}, openid: {allow: {groups: admins}}, pool: main}, "
                 + "{match: {path: /short}, openid: {\(site.client), session: 1m}, pool: main}"
         } _: { site, browser in
@@ -173,7 +173,7 @@ struct SignInTests {
 
     @Test("a cookie is valid only unmodified and on its host")
     func cookies() async throws {
-        try await SignInSite.run { _, browser in
+        try await OIDCTestSite.run { _, browser in
             try await browser.signIn()
             let place = try #require(browser.session)
             let value = browser.cookies[place].value
@@ -194,7 +194,7 @@ struct SignInTests {
 
     @Test("OIDC secrets, codes, tokens and cookies reach neither backends nor logs")
     func secrets() async throws {
-        try await SignInSite.run(routes: { _ in "{match: {path: /open}, openid: off, pool: main}" }) { site, browser in
+        try await OIDCTestSite.run(routes: { _ in "{match: {path: /open}, openid: off, pool: main}" }) { site, browser in
             site.provider.change { $0.lifetime = 2 }
             let back = try await browser.begin()
             try browser.copy.comeBack(back.merging(["iss": "other"]) { $1 })
@@ -223,7 +223,7 @@ struct SignInTests {
 
     @Test("the client secret moves to Authorization if the provider rejects it in the body", arguments: [400, 401])
     func secretInField(status: Int) async throws {
-        try await SignInSite.run { site, browser in
+        try await OIDCTestSite.run { site, browser in
             site.provider.change { $0.refusalOfBody = status }
             #expect(try await browser.signIn().status == 303)
             try await browser.open { $0.status == 200 }
@@ -234,11 +234,11 @@ struct SignInTests {
 
     @Test("other hosts keep their own paths below /oauth2")
     func otherHosts() async throws {
-        let site = try SignInSite()
+        let site = try OIDCTestSite()
         defer { site.end() }
         let yaml = site.yaml("routes: [{match: {host: \"*.example\"}, \(site.openID()), pool: main}, {pool: main}]")
         try await serve(yaml: yaml) { (node: RunningNode) async throws in
-            let browser = PlayedBrowser(site.provider, at: node)
+            let browser = MockBrowser(site.provider, at: node)
             #expect(try browser.open("/oauth2/callback?code=1").status == 400)
             browser.host = "b.test"
             #expect(try browser.open("/oauth2/callback?code=1").status == 200)

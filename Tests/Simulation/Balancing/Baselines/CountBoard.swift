@@ -2,7 +2,7 @@ import Balancing
 import Base
 
 /// What one node knows about the load: its own exact counts, and those of the others as they last reported them.
-struct CountBoard: Sendable {
+struct KnownLoadCounts: Sendable {
     /// This node's requests in flight at each backend.
     private(set) var own: [Int]
     /// The others' requests in flight at each backend: the sum of their last reports.

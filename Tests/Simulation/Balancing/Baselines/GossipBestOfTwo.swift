@@ -6,14 +6,14 @@ import Base
 ///
 /// Two random choices are the usual remedy for herding: outdated counts then only decide between two backends.
 struct GossipBestOfTwo: Sendable {
-    private var board: CountBoard
+    private var board: KnownLoadCounts
     private var weights: [Int]
     /// Draws by weight among `usable`.
     private var table: AliasTable
     private var usable: [Int]
 
     init(weights: [Int]) {
-        board = CountBoard(backends: weights.count)
+        board = KnownLoadCounts(backends: weights.count)
         self.weights = weights
         usable = weights.indices.filter { weights[$0] > 0 }
         table = AliasTable(weights: usable.map { weights[$0] })

@@ -11,7 +11,7 @@ import Base
 /// In the paper all nodes see exact counts. Here the counts of the others are outdated: how many of the reported requests are
 /// still in flight is estimated, as is what the others have sent since.
 struct StochasticCoordination: Sendable {
-    private struct Told: Sendable {
+    private struct ReceivedReport: Sendable {
         var load: PublishedLoad
         var at: Double
     }
@@ -19,7 +19,7 @@ struct StochasticCoordination: Sendable {
     private var weights: [Int]
     private let interval: Double
     private var own: [Int]
-    private var told: [Int: Told] = [:]
+    private var told: [Int: ReceivedReport] = [:]
     /// Cumulative probabilities of the backends, not normalized.
     private var cumulative: [Double] = []
     private var arrivals = 0
@@ -110,7 +110,7 @@ extension StochasticCoordination: DispatchPolicy {
     }
 
     mutating func receive(_ load: PublishedLoad, from member: Int, at now: Double) {
-        told[member] = Told(load: load, at: now)
+        told[member] = ReceivedReport(load: load, at: now)
     }
 
     mutating func refresh(at now: Double) {

@@ -7,12 +7,12 @@ import Base
 /// cluster is the perfect central balancer, with which all policies are compared. The sum shows the effect of outdated counts: all
 /// nodes rush to the same backend until the next packet ("herding"; Mitzenmacher, "How Useful Is Old Information?", 2000).
 struct SummedLeastConnections: Sendable {
-    private var board: CountBoard
+    private var board: KnownLoadCounts
     private var weights: [Int]
     private let hearsOthers: Bool
 
     init(weights: [Int], hearsOthers: Bool) {
-        board = CountBoard(backends: weights.count)
+        board = KnownLoadCounts(backends: weights.count)
         self.weights = weights
         self.hearsOthers = hearsOthers
     }

@@ -3,7 +3,7 @@ import Base
 @testable import Gossip
 
 /// A simulated non-member attacker that observes some of the packets.
-struct Attack {
+struct SimulatedAttacker {
     enum Kind: CaseIterable, Sendable {
         /// Random bytes.
         case noise
@@ -85,19 +85,19 @@ struct Attack {
                 incarnation: random.next() >> UInt64(16 + random.below(48)),
                 state: MemberState.allCases[random.below(4)],
                 address: SimulatedHost.address(1_000 + random.below(5_000)),
-                facts: NodeFacts(host: "x"),
+                facts: MemberMetadata(host: "x"),
                 accuser: random.next(),
                 ageSeconds: UInt64(random.below(100_000))
             )
             writer.member(record)
-            let subject = Decision.Subject(pool: "x\(random.below(5_000))", backend: "x", property: .weight)
+            let subject = BackendOverride.Subject(pool: "x\(random.below(5_000))", backend: "x", property: .weight)
             let time = HybridTime(milliseconds: random.next() >> 17, counter: 0)
-            writer.decision(Decision(subject: subject, value: nil, time: time, origin: "x"))
+            writer.decision(BackendOverride(subject: subject, value: nil, time: time, origin: "x"))
             writer.ping(Ping(sequence: random.next(), target: .anyone, wantsRecord: true))
-            var part = LoadPart(sequence: random.next(), wantsRelay: random.below(2) == 0)
+            var part = LoadMessage(sequence: random.next(), wantsRelay: random.below(2) == 0)
             part.report.counts = [.init(key: BackendKey(rawValue: random.next()), inFlight: 1)]
             part.opinions = [
-                Opinion(key: BackendKey(rawValue: random.next()), isUp: true, streak: 1, ageMilliseconds: 0)
+                HealthReport(key: BackendKey(rawValue: random.next()), isUp: true, streak: 1, ageMilliseconds: 0)
             ]
             writer.load(part)
             writer.digest(Digest(members: random.next(), overrides: random.next()), isAnswer: false)
@@ -108,7 +108,7 @@ struct Attack {
 
 extension ClusterSimulation {
     /// Sends a burst of attacker packets.
-    func throwJunk(_ kind: Attack.Kind, _ count: Int) {
+    func throwJunk(_ kind: SimulatedAttacker.Kind, _ count: Int) {
         guard attack.isWatching else {
             attack.isWatching = true
             return

@@ -21,7 +21,7 @@ extension ClusterSimulation {
                 log { "\(process.identity) sees \(view.summary)" }
             case .load(let member, let report):
                 judge.hear(loadOf: member, report, by: process)
-                var heard = process.loads[member] ?? SimulatedProcess.HeardLoad()
+                var heard = process.loads[member] ?? SimulatedProcess.ReceivedLoad()
                 heard.inFlight = report.inFlight
                 for count in report.counts { heard.counts[count.key] = count.inFlight }
                 process.loads[member] = heard
@@ -87,7 +87,7 @@ extension ClusterSimulation {
         from process: SimulatedProcess
     ) {
         var bytes = payload
-        var mark: SealMark?
+        var mark: SealedMessageID?
         if process.seals != nil {
             guard let sealed = process.seals?.sealer.request(payload) else {
                 return judge.object("a request of \(payload.count) bytes cannot be sealed")
@@ -103,7 +103,7 @@ extension ClusterSimulation {
         case .blocked: break
         case .refused(let delay): queue.add(.requestFailed(process, id: id), at: now + delay)
         case .through(let delay, let answerDelay):
-            let request = StreamRequest(
+            let request = SimulatedTCPRequest(
                 bytes: bytes,
                 requester: process,
                 identity: process.identity,
@@ -114,7 +114,7 @@ extension ClusterSimulation {
         }
     }
 
-    func receive(_ request: StreamRequest, _ happening: Happening, at host: SimulatedHost) {
+    func receive(_ request: SimulatedTCPRequest, _ happening: SimulationEvent, at host: SimulatedHost) {
         guard let process = host.process else {
             return queue.add(.requestFailed(request.requester, id: request.id), at: now + 200)
         }
@@ -122,7 +122,7 @@ extension ClusterSimulation {
             if host.backlog.count < SimulatedHost.backlogMax { host.backlog.append(happening) }
             return
         }
-        var (payload, sender, mark) = (request.bytes, request.identity, SealMark?.none)
+        var (payload, sender, mark) = (request.bytes, request.identity, SealedMessageID?.none)
         if process.seals != nil {
             guard case .opened(let opened, _, let seal) = process.seals?.opener.request(request.bytes) else {
                 return queue.add(.requestFailed(request.requester, id: request.id), at: now + 200)
@@ -137,7 +137,7 @@ extension ClusterSimulation {
         perform(effects, of: process)
         figures.frameMax = max(figures.frameMax, frame?.count ?? 0)
         if let frame, let delay = request.delay, network.isStreamOpen(request.requester.host, host.index) {
-            let answer = StreamAnswer(
+            let answer = SimulatedTCPResponse(
                 bytes: frame,
                 requester: request.requester,
                 id: request.id,
@@ -148,7 +148,7 @@ extension ClusterSimulation {
         beginAnewIfOutlived(process)
     }
 
-    func takeAnswer(_ answer: StreamAnswer, mark: SealMark?) {
+    func takeAnswer(_ answer: SimulatedTCPResponse, mark: SealedMessageID?) {
         let process = answer.requester
         var (payload, sender) = (Optional(answer.bytes), Optional(answer.sender))
         if let mark {

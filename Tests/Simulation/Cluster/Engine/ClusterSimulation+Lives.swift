@@ -12,7 +12,7 @@ extension ClusterSimulation {
         let moment = moment(of: host)
         let identity = MemberIdentity(name: host.name, epoch: epoch ?? moment.wallMilliseconds)
         host.lives += 1
-        let facts = NodeFacts(
+        let facts = MemberMetadata(
             host: "h\(index)",
             instance: UInt16(index),
             zone: "z\(index % 3)",
@@ -30,7 +30,7 @@ extension ClusterSimulation {
         )
         let process = SimulatedProcess(host: index, identity: identity, facts: facts, machine: machine, begunAt: now)
         if scenario.isSealed {
-            process.seals = Seals(own: identity, ring: Seals.ring(keyNumbers), settings: settings)
+            process.seals = SimulatedSealing(own: identity, ring: SimulatedSealing.ring(keyNumbers), settings: settings)
         }
         process.fillLoad(scenario, using: &random)
         host.process = process
@@ -96,7 +96,7 @@ extension ClusterSimulation {
     }
 }
 
-extension Happening {
+extension SimulationEvent {
     /// Whether the event originates in the process rather than the network.
     var isTimer: Bool {
         switch self {

@@ -75,7 +75,7 @@ extension ClusterSimulation {
     private func decide(_ index: Int, _ subject: Int, isTakenBack: Bool) {
         guard let process = hosts[index].running, hosts[index].stop == nil else { return }
         lastValue += 1
-        let about = Decision.Subject(
+        let about = BackendOverride.Subject(
             pool: "p\(subject / 8)",
             backend: "b\(subject % 8)",
             property: subject.isMultiple(of: 2) ? .weight : .drain
@@ -96,8 +96,8 @@ extension ClusterSimulation {
 
     /// Adds or removes a backend alongside some overrides, so that every scenario covers additions.
     private func list(_ process: SimulatedProcess, _ subject: Int, isTakenBack: Bool) {
-        let about = Decision.Subject(pool: "p", backend: "10.0.0.\(subject):80", property: .presence)
-        let value = isTakenBack ? nil : lastValue.isMultiple(of: 3) ? Decision.removed : lastValue % 257
+        let about = BackendOverride.Subject(pool: "p", backend: "10.0.0.\(subject):80", property: .presence)
+        let value = isTakenBack ? nil : lastValue.isMultiple(of: 3) ? BackendOverride.removed : lastValue % 257
         step(process, .decide(about, value: value, expiry: nil))
         if process.machine.decisions[about]?.value != value {
             judge.object("\(process.identity) decided on \(about) and nothing changed")
@@ -128,13 +128,13 @@ extension ClusterSimulation {
 
     private func replaceKeys(_ index: Int, _ numbers: [UInt8]) {
         guard let process = hosts[index].process else { return }
-        let ring = Seals.ring(numbers)
+        let ring = SimulatedSealing.ring(numbers)
         process.seals?.sealer.replaceKeys(ring)
         process.seals?.opener.replaceKeys(ring)
     }
 
     /// Waits for convergence and records a violation if it exceeds the bound.
-    private func settle(_ claim: Claim, within bound: Duration) {
+    private func settle(_ claim: ConvergenceTrigger, within bound: Duration) {
         let start = now
         // A node with degraded local health is slower to suspect others.
         let isSomeoneSick = members.contains { $0.isSick }
@@ -143,7 +143,7 @@ extension ClusterSimulation {
         isLoadMoving = false
         defer { isLoadMoving = true }
         while judge.violation == nil {
-            let agreement = Agreement(self)
+            let agreement = ConvergenceCheck(self)
             guard let difference = agreement.firstDifference else {
                 figures.record(claim, now - start)
                 log { "all agree" }

@@ -13,13 +13,13 @@ final class ClusterSimulation {
     static let lingering: Int64 = 500_000
 
     let scenario: ClusterScenario
-    let judge: Judge
+    let judge: InvariantChecker
     var hosts: [SimulatedHost] = []
     var network = VirtualNetwork()
     var random: SeededGenerator
-    var queue = VirtualQueue()
+    var queue = SimulationEventQueue()
     var now: Int64 = 0
-    var figures = ClusterFigures()
+    var figures = SimulationStatistics()
     var trace: ClusterTrace?
     /// The simulated health-checked backends, if the scenario has any.
     var backends: SimulatedBackends?
@@ -28,7 +28,7 @@ final class ClusterSimulation {
     /// Numbers of the keys of a sealed cluster, the one that seals first.
     var keyNumbers: [UInt8] = [1]
     var places: [PeerAddress: Int] = [:]
-    var attack: Attack
+    var attack: SimulatedAttacker
     /// The last value used for an override or metadata change, which keeps each one unique.
     var lastValue: UInt32 = 0
 
@@ -38,8 +38,8 @@ final class ClusterSimulation {
     init(_ scenario: ClusterScenario, isTraced: Bool = false) {
         self.scenario = scenario
         random = SeededGenerator(seed: scenario.seed)
-        attack = Attack(seed: scenario.seed)
-        judge = Judge(settings: scenario.settings)
+        attack = SimulatedAttacker(seed: scenario.seed)
+        judge = InvariantChecker(settings: scenario.settings)
         network.quality = scenario.quality
         backends = scenario.health.map { SimulatedBackends($0, hostCount: scenario.hostCount) }
         if isTraced { trace = ClusterTrace() }
@@ -84,7 +84,7 @@ final class ClusterSimulation {
 
     // MARK: Events
 
-    private func perform(_ happening: Happening) {
+    private func perform(_ happening: SimulationEvent) {
         switch happening {
         case .wake(let process, let number):
             guard number == process.wakeNumber, isAwake(process, happening) else { return }
@@ -115,7 +115,7 @@ final class ClusterSimulation {
     }
 
     /// Whether a process can process an event now; events for a stopped host wait.
-    private func isAwake(_ process: SimulatedProcess, _ happening: Happening) -> Bool {
+    private func isAwake(_ process: SimulatedProcess, _ happening: SimulationEvent) -> Bool {
         guard process.life != .ended else { return false }
         let host = hosts[process.host]
         guard host.stop == nil else {
@@ -125,11 +125,11 @@ final class ClusterSimulation {
         return true
     }
 
-    private func hold(_ happening: Happening, at host: SimulatedHost) {
+    private func hold(_ happening: SimulationEvent, at host: SimulatedHost) {
         if host.backlog.count < SimulatedHost.backlogMax { host.backlog.append(happening) }
     }
 
-    private func receive(_ datagram: Datagram, _ happening: Happening, at host: SimulatedHost) {
+    private func receive(_ datagram: Datagram, _ happening: SimulationEvent, at host: SimulatedHost) {
         guard let process = host.process else { return }
         guard host.stop == nil else { return hold(happening, at: host) }
         guard process.seals != nil else {
@@ -149,7 +149,7 @@ final class ClusterSimulation {
                 || process.view?.members.contains { $0.identity == newest } ?? false
             let room = datagram.bytes.count - 100
             guard isKnown, room > 0 else { return }
-            let payload = SilentPayload.bytes(size: min(room, process.machine.settings.payloadMax))
+            let payload = PaddingPayload.bytes(size: min(room, process.machine.settings.payloadMax))
             step(process, .packet(payload: payload, sender: sender, source: datagram.source))
         case .dropped: figures.dropped += 1
         }
@@ -172,9 +172,9 @@ final class ClusterSimulation {
     }
 
     /// The time as a host sees it.
-    func moment(of host: SimulatedHost) -> GossipMoment {
+    func moment(of host: SimulatedHost) -> GossipTime {
         let wall = Int64(Self.wallStart) + now / 1_000 + host.clockOffset
-        return GossipMoment(monotonic: .microseconds(now), wallMilliseconds: UInt64(max(0, wall)))
+        return GossipTime(monotonic: .microseconds(now), wallMilliseconds: UInt64(max(0, wall)))
     }
 
     // MARK: Ticks

@@ -1,7 +1,7 @@
 @testable import Gossip
 
 /// An event scheduled on the virtual clock.
-enum Happening {
+enum SimulationEvent {
     /// A timer of a process fires, unless the process has replaced it since.
     case wake(SimulatedProcess, number: Int)
     /// A process sends its load.
@@ -11,9 +11,9 @@ enum Happening {
     /// A packet comes to a host.
     case datagram(Datagram, host: Int)
     /// A request over TCP comes to a host.
-    case request(StreamRequest, host: Int)
+    case request(SimulatedTCPRequest, host: Int)
     /// The response to a request over TCP comes back.
-    case answer(StreamAnswer)
+    case answer(SimulatedTCPResponse)
     /// A request over TCP had no response in time, or was refused.
     case requestFailed(SimulatedProcess, id: UInt64)
     /// The kernel refused to send a packet.
@@ -39,7 +39,7 @@ struct Datagram {
 }
 
 /// A request over TCP on its way.
-struct StreamRequest {
+struct SimulatedTCPRequest {
     var bytes: [UInt8]
     var requester: SimulatedProcess
     var identity: MemberIdentity
@@ -49,7 +49,7 @@ struct StreamRequest {
 }
 
 /// The response to a request over TCP on its way.
-struct StreamAnswer {
+struct SimulatedTCPResponse {
     var bytes: [UInt8]
     var requester: SimulatedProcess
     var id: UInt64

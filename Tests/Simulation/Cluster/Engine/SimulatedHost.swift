@@ -12,14 +12,14 @@ final class SimulatedHost {
     /// The current process, which may be lingering after leaving.
     var process: SimulatedProcess?
     /// The overrides on its disk.
-    var kept: [Decision] = []
+    var kept: [BackendOverride] = []
     /// By how many milliseconds its wall clock is ahead of the true time.
     var clockOffset: Int64 = 0
     /// The ID of the current pause, or nil while running.
     var stop: Int?
     var stops = 0
     /// The events that arrived while it was stopped.
-    var backlog: [Happening] = []
+    var backlog: [SimulationEvent] = []
     /// Whether the kernel refuses to send.
     var doSendsFail = false
     /// The number of processes that were started here.
@@ -47,7 +47,7 @@ final class SimulatedHost {
 
 /// One simulated node process with its gossip machine, published state and metadata.
 final class SimulatedProcess {
-    enum Life {
+    enum Lifecycle {
         /// Participating in the cluster.
         case running
         /// The process has left the cluster but still responds.
@@ -57,7 +57,7 @@ final class SimulatedProcess {
     }
 
     /// Another member's load as received by this process.
-    struct HeardLoad: Equatable {
+    struct ReceivedLoad: Equatable {
         var counts: [BackendKey: UInt32] = [:]
         var inFlight: UInt32 = 0
     }
@@ -66,11 +66,11 @@ final class SimulatedProcess {
     let identity: MemberIdentity
     let begunAt: Int64
     var machine: GossipMachine
-    var seals: Seals?
-    var life = Life.running
+    var seals: SimulatedSealing?
+    var life = Lifecycle.running
     var wakeNumber = 0
     /// The pending TCP requests by ID.
-    var requests: [UInt64: SealMark?] = [:]
+    var requests: [UInt64: SealedMessageID?] = [:]
 
     var view: ClusterView?
     var isJoined = false
@@ -78,14 +78,14 @@ final class SimulatedProcess {
     var holder: MemberIdentity?
     /// A later epoch of this name known to the cluster, which forces a restart.
     var outlivedBy: MemberIdentity?
-    var loads: [MemberIdentity: HeardLoad] = [:]
-    var opinions: [MemberIdentity: [BackendKey: Opinion]] = [:]
+    var loads: [MemberIdentity: ReceivedLoad] = [:]
+    var opinions: [MemberIdentity: [BackendKey: HealthReport]] = [:]
 
     /// The backend health state; nil when the scenario has none.
     var health: SimulatedHealth?
-    var facts: NodeFacts
+    var facts: MemberMetadata
     var report = LoadReport()
-    var ownOpinions: [Opinion] = []
+    var ownOpinions: [HealthReport] = []
     /// Whether the health reports must be resampled on the next tick.
     var areOpinionsStale = true
     var ticks = 0
@@ -97,9 +97,9 @@ final class SimulatedProcess {
     var goneSinceView: Set<MemberIdentity> = []
     var ratchets: [MemberIdentity: UInt32] = [:]
     var incarnations: [MemberIdentity: UInt64] = [:]
-    var keptDecisions: [Decision.Subject: Decision] = [:]
+    var keptDecisions: [BackendOverride.Subject: BackendOverride] = [:]
 
-    init(host: Int, identity: MemberIdentity, facts: NodeFacts, machine: GossipMachine, begunAt: Int64) {
+    init(host: Int, identity: MemberIdentity, facts: MemberMetadata, machine: GossipMachine, begunAt: Int64) {
         self.host = host
         self.identity = identity
         self.facts = facts
@@ -112,7 +112,7 @@ final class SimulatedProcess {
 }
 
 /// Seals and opens the packets of one process.
-struct Seals {
+struct SimulatedSealing {
     static let cluster = "simulation"
 
     var sealer: PacketSealer

@@ -14,7 +14,7 @@ extension SimulatedProcess {
         }
         report.rates = [.init(key: PoolKey(rawValue: 7), milliPerSecond: 1_000)]
         ownOpinions = (0..<scenario.backends).map { key in
-            Opinion(
+            HealthReport(
                 key: BackendKey(rawValue: UInt64(key + 2)),
                 isUp: random.below(4) > 0,
                 streak: 3,

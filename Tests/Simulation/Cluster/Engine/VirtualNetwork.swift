@@ -19,7 +19,7 @@ struct NetworkQuality: Equatable {
 }
 
 /// A network partition that blocks traffic from one set of hosts to another.
-struct Cut: Equatable {
+struct NetworkPartition: Equatable {
     enum Transport { case udp, tcp, both }
 
     var from: Set<Int>
@@ -36,7 +36,7 @@ struct Cut: Equatable {
 
 /// The network between the hosts, which decides whether and when packets and connections arrive.
 struct VirtualNetwork {
-    enum StreamFate {
+    enum ConnectionOutcome {
         /// Nothing arrives, and the client gives up after its timeout.
         case blocked
         /// Refused, or broken before the request was whole.
@@ -46,9 +46,9 @@ struct VirtualNetwork {
     }
 
     var quality = NetworkQuality()
-    var cuts: [Cut] = []
+    var cuts: [NetworkPartition] = []
 
-    func isOpen(_ transport: Cut.Transport, from source: Int, to target: Int) -> Bool {
+    func isOpen(_ transport: NetworkPartition.Transport, from source: Int, to target: Int) -> Bool {
         if cuts.isEmpty { return true }
         return !cuts.contains { $0.blocks(transport, from: source, to: target) }
     }
@@ -71,7 +71,7 @@ struct VirtualNetwork {
         return arrivals
     }
 
-    func streamFate(from source: Int, to target: Int, using random: inout SeededGenerator) -> StreamFate {
+    func streamFate(from source: Int, to target: Int, using random: inout SeededGenerator) -> ConnectionOutcome {
         guard isStreamOpen(source, target) else { return .blocked }
         // Connecting takes a round trip before the request begins.
         let request = pick(quality.delay, using: &random) * 3

@@ -1,7 +1,7 @@
 /// A priority queue of events by virtual time.
 ///
 /// Simultaneous events keep their insertion order.
-struct VirtualQueue {
+struct SimulationEventQueue {
     private struct Entry {
         var at: Int64
         var number: Int
@@ -11,7 +11,7 @@ struct VirtualQueue {
     }
 
     private var heap: [Entry] = []
-    private var happenings: [Happening?] = []
+    private var happenings: [SimulationEvent?] = []
     private var free: [Int] = []
     private var added = 0
 
@@ -19,7 +19,7 @@ struct VirtualQueue {
     var next: Int64? { heap.first?.at }
     var count: Int { heap.count }
 
-    mutating func add(_ happening: Happening, at time: Int64) {
+    mutating func add(_ happening: SimulationEvent, at time: Int64) {
         added += 1
         let place: Int
         if let reused = free.popLast() {
@@ -42,7 +42,7 @@ struct VirtualQueue {
     }
 
     /// Removes and returns the earliest event.
-    mutating func take() -> Happening? {
+    mutating func take() -> SimulationEvent? {
         guard let last = heap.popLast() else { return nil }
         guard let first = heap.first else { return release(last.place) }
         let count = heap.count
@@ -59,7 +59,7 @@ struct VirtualQueue {
         return release(first.place)
     }
 
-    private mutating func release(_ place: Int) -> Happening? {
+    private mutating func release(_ place: Int) -> SimulationEvent? {
         defer { happenings[place] = nil }
         free.append(place)
         return happenings[place]

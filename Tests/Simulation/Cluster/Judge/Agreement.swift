@@ -1,7 +1,7 @@
 @testable import Gossip
 
 /// Checks whether all members agree on membership, metadata, overrides, load and health reports.
-struct Agreement {
+struct ConvergenceCheck {
     private let simulation: ClusterSimulation
     private let members: [SimulatedProcess]
     private let living: [MemberIdentity]

@@ -1,9 +1,9 @@
 @testable import Gossip
 
 /// Counts and measurements of one run, or of many.
-struct ClusterFigures: Equatable {
+struct SimulationStatistics: Equatable {
     /// The peak resource usage of any one machine.
-    struct Limits: Equatable {
+    struct PeakUsage: Equatable {
         var members = 0
         var news = 0
         var overrides = 0
@@ -11,7 +11,7 @@ struct ClusterFigures: Equatable {
         var waiting = 0
         var relayedBytes = 0
 
-        mutating func merge(_ other: Limits) {
+        mutating func merge(_ other: PeakUsage) {
             members = max(members, other.members)
             news = max(news, other.news)
             overrides = max(overrides, other.overrides)
@@ -36,7 +36,7 @@ struct ClusterFigures: Equatable {
     /// The number of member-dead and member-up events over all processes.
     var deaths = 0
     var returns = 0
-    var limits = Limits()
+    var limits = PeakUsage()
     /// The time from a crash until all nodes have declared the member dead, in microseconds.
     var crashes: [Int64] = []
     /// The time for an override to reach each member, and to reach all.
@@ -45,13 +45,13 @@ struct ClusterFigures: Equatable {
     /// The time from a backend's death until a node stops using it.
     var deadBackends: [Int64] = []
     /// The convergence times by triggering event.
-    var settled: [Claim: [Int64]] = [:]
+    var settled: [ConvergenceTrigger: [Int64]] = [:]
 
-    mutating func record(_ claim: Claim, _ time: Int64) {
+    mutating func record(_ claim: ConvergenceTrigger, _ time: Int64) {
         settled[claim, default: []].append(time)
     }
 
-    mutating func count(_ note: GossipNote) {
+    mutating func count(_ note: GossipLogEvent) {
         switch note {
         case .refuted: refutations += 1
         case .memberDead: deaths += 1
@@ -60,7 +60,7 @@ struct ClusterFigures: Equatable {
         }
     }
 
-    mutating func merge(_ other: ClusterFigures) {
+    mutating func merge(_ other: SimulationStatistics) {
         runs += max(1, other.runs)
         virtualMicroseconds += other.virtualMicroseconds
         happenings += other.happenings
@@ -114,7 +114,7 @@ struct ClusterFigures: Equatable {
 }
 
 /// The kind of event after which all have to agree.
-enum Claim: String, Sendable {
+enum ConvergenceTrigger: String, Sendable {
     case start, crash, heal, restart, leave, stop, change, attack
 }
 
@@ -122,7 +122,7 @@ enum Claim: String, Sendable {
 struct ClusterOutcome {
     let scenario: ClusterScenario
     let violation: String?
-    let figures: ClusterFigures
+    let figures: SimulationStatistics
     let trace: ClusterTrace?
 }
 

@@ -1,10 +1,10 @@
 @testable import Gossip
 
-extension Judge {
+extension InvariantChecker {
     /// Checks that a new override wins over the node's `earlier` one, and starts timing its propagation.
     func decide(
-        _ decision: Decision,
-        after earlier: Decision?,
+        _ decision: BackendOverride,
+        after earlier: BackendOverride?,
         by process: SimulatedProcess,
         of simulation: ClusterSimulation
     ) {
@@ -16,7 +16,7 @@ extension Judge {
                 && process.view?.living.contains { $0.identity == member.identity } ?? false
         }
         guard !others.isEmpty, process.isJoined else { return }
-        decisions[decision] = Spreading(
+        decisions[decision] = Propagation(
             begunAt: now,
             source: process.identity,
             waiting: Set(others.map(\.identity))
@@ -32,7 +32,7 @@ extension Judge {
     }
 
     /// A process holds an override, or a later one.
-    func hear(_ decision: Decision, by observer: MemberIdentity, isMeasured: Bool) {
+    func hear(_ decision: BackendOverride, by observer: MemberIdentity, isMeasured: Bool) {
         guard decisions[decision]?.waiting.remove(observer) != nil, let spreading = decisions[decision] else { return }
         if isMeasured { measures.decisionsAtEach.append(now - spreading.begunAt) }
         guard spreading.waiting.isEmpty else { return }
@@ -41,8 +41,8 @@ extension Judge {
     }
 
     /// A process writes its overrides to its disk.
-    func keep(_ decisions: [Decision], by process: SimulatedProcess) {
-        for kind in Decision.Kind.allCases {
+    func keep(_ decisions: [BackendOverride], by process: SimulatedProcess) {
+        for kind in BackendOverride.Kind.allCases {
             let count = decisions.count { $0.kind == kind }
             if count > settings.overridesMax { object("\(process.identity) keeps \(count) \(kind.rawValue)") }
         }

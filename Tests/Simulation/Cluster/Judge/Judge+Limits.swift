@@ -1,6 +1,6 @@
 @testable import Gossip
 
-extension Judge {
+extension InvariantChecker {
     /// Checks each machine's state against its limits.
     func inspect(_ simulation: ClusterSimulation) {
         for host in simulation.hosts {
@@ -11,7 +11,7 @@ extension Judge {
 
     private func inspect(_ process: SimulatedProcess) {
         let machine = process.machine
-        var limits = ClusterFigures.Limits()
+        var limits = SimulationStatistics.PeakUsage()
         limits.members = machine.table.entries.count
         limits.news = machine.news.count
         limits.overrides = machine.decisions.all.count { $0.kind == .override }

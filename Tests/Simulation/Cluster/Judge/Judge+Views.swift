@@ -8,7 +8,7 @@ extension SimulatedProcess {
     }
 }
 
-extension Judge {
+extension InvariantChecker {
     /// The maximum time after a member's exit at which its packets can still arrive, in microseconds.
     private static let echoMax: Int64 = 70_000_000
 
@@ -52,7 +52,7 @@ extension Judge {
         of identity: MemberIdentity,
         to process: SimulatedProcess,
         before belief: SimulatedProcess.Belief,
-        _ life: Life?
+        _ life: ProcessRecord?
     ) {
         let isSame = identity.epoch == belief.epoch
         if isSame, belief.state == .left {

@@ -3,14 +3,14 @@
 /// Checks the gossip machines against the simulation's ground truth.
 ///
 /// The first violation ends the run.
-final class Judge {
+final class InvariantChecker {
     /// The longest pause, in microseconds, that must not get a process declared dead.
     ///
     /// Three failed probe stages take at least 0.4 s, and a suspect then has 1.5 s to refute.
     static let stopMax: Int64 = 1_900_000
 
     /// A process and how it ended.
-    struct Life {
+    struct ProcessRecord {
         let process: SimulatedProcess
         var endedAt: Int64?
         /// Whether the process announced its departure.
@@ -18,7 +18,7 @@ final class Judge {
     }
 
     /// Tracks the members that an update has not reached yet.
-    struct Spreading {
+    struct Propagation {
         let begunAt: Int64
         let source: MemberIdentity
         var waiting: Set<MemberIdentity>
@@ -34,7 +34,7 @@ final class Judge {
     /// If nil, that is a violation.
     private(set) var disturbance: String?
 
-    var lives: [MemberIdentity: Life] = [:]
+    var lives: [MemberIdentity: ProcessRecord] = [:]
     private var stopsUntil: [Int64] = []
 
     // State of the step being checked.
@@ -45,18 +45,18 @@ final class Judge {
     var bytesToAttacker = 0
 
     // Updates that are propagating.
-    var crashes: [MemberIdentity: Spreading] = [:]
-    var decisions: [Decision: Spreading] = [:]
+    var crashes: [MemberIdentity: Propagation] = [:]
+    var decisions: [BackendOverride: Propagation] = [:]
     /// The overrides at the last convergence, none of which may be lost.
-    var established: [Decision.Subject: Decision] = [:]
-    var measures = Measures()
+    var established: [BackendOverride.Subject: BackendOverride] = [:]
+    var measures = Measurements()
 
     /// Measurements taken while there was no disturbance.
-    struct Measures {
+    struct Measurements {
         var crashes: [Int64] = []
         var decisionsAtEach: [Int64] = []
         var decisionsAtAll: [Int64] = []
-        var limits = ClusterFigures.Limits()
+        var limits = SimulationStatistics.PeakUsage()
         var falseSuspicions = 0
     }
 
@@ -102,7 +102,7 @@ final class Judge {
 
     func begin(_ process: SimulatedProcess) {
         if lives[process.identity] != nil { object("\(process.identity) begins twice") }
-        lives[process.identity] = Life(process: process)
+        lives[process.identity] = ProcessRecord(process: process)
     }
 
     func leave(_ process: SimulatedProcess, of simulation: ClusterSimulation) {
@@ -121,7 +121,7 @@ final class Judge {
         }
         guard !waiting.isEmpty else { return }
         let identities = Set(waiting.map(\.identity))
-        crashes[process.identity] = Spreading(begunAt: now, source: process.identity, waiting: identities)
+        crashes[process.identity] = Propagation(begunAt: now, source: process.identity, waiting: identities)
     }
 
     /// Stops tracking propagation to and from a process.
@@ -137,7 +137,7 @@ final class Judge {
     func begin(_ process: SimulatedProcess, heard sender: MemberIdentity?, junk: Datagram?) {
         heard = sender
         self.junk = junk
-        if let junk, junk.source == Attack.address { bytesFromAttacker += junk.bytes.count }
+        if let junk, junk.source == SimulatedAttacker.address { bytesFromAttacker += junk.bytes.count }
     }
 
     /// A step of a process has ended, and its effects are done.
@@ -155,7 +155,7 @@ final class Judge {
         if payload.count > settings.payloadMax || sealed > PacketSealer.packetMax {
             object("\(process.identity) sends \(payload.count) bytes, \(sealed) with the seal")
         }
-        guard address == Attack.address else { return }
+        guard address == SimulatedAttacker.address else { return }
         bytesToAttacker += payload.count
         if bytesToAttacker > bytesFromAttacker {
             object("\(bytesToAttacker) bytes to an attacker who sent \(bytesFromAttacker)")
@@ -163,7 +163,7 @@ final class Judge {
     }
 
     /// Adds the measurements to the run's statistics.
-    func finish(_ figures: inout ClusterFigures) {
+    func finish(_ figures: inout SimulationStatistics) {
         figures.crashes += measures.crashes
         figures.decisionsAtEach += measures.decisionsAtEach
         figures.decisionsAtAll += measures.decisionsAtAll

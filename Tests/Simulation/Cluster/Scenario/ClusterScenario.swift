@@ -57,9 +57,9 @@ enum ScenarioStep: Sendable {
     /// A host is paused for a while.
     case stop(Int, Duration)
     /// The network is partitioned, and members may be declared dead.
-    case cut(Cut)
+    case cut(NetworkPartition)
     /// The network is partitioned, but no member may be declared dead.
-    case harmlessCut(Cut)
+    case harmlessCut(NetworkPartition)
     /// All partitions heal.
     case heal
     case quality(NetworkQuality)
@@ -80,7 +80,7 @@ enum ScenarioStep: Sendable {
     /// An attacker sends this many packets.
     ///
     /// The first such step only starts observing the network.
-    case junk(Attack.Kind, Int)
+    case junk(SimulatedAttacker.Kind, Int)
     /// A host's seeds resolve to new addresses.
     case seeds(Int, [Int])
     /// Something changes about the backends, or about who reaches them.
@@ -92,7 +92,7 @@ enum ScenarioStep: Sendable {
     /// Processes started from now on use these keys.
     case newKeys([UInt8])
     /// The cluster must converge within the bound.
-    case settle(Claim, within: Duration)
+    case settle(ConvergenceTrigger, within: Duration)
     /// A condition must hold.
     case check(String, @Sendable (ClusterSimulation) -> Bool)
 }

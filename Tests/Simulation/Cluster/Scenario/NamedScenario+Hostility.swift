@@ -10,7 +10,7 @@ extension NamedScenario {
             scenario.begin(&random)
             scenario.add(.junk(.noise, 0), .pass(.seconds(1)))
             for _ in 0..<4 {
-                for kind in [Attack.Kind.noise, .damaged, .replayed, .odd] {
+                for kind in [SimulatedAttacker.Kind.noise, .damaged, .replayed, .odd] {
                     scenario.add(.junk(kind, 100), .pass(.milliseconds(500)))
                 }
             }
@@ -29,7 +29,7 @@ extension NamedScenario {
             scenario.begin(&random)
             scenario.add(.junk(.invented, 0))
             for _ in 0..<12 {
-                for kind in Attack.Kind.allCases { scenario.add(.junk(kind, 40), .pass(.milliseconds(250))) }
+                for kind in SimulatedAttacker.Kind.allCases { scenario.add(.junk(kind, 40), .pass(.milliseconds(250))) }
             }
             scenario.add(.pass(.seconds(8)), .settle(.attack, within: .seconds(8)))
         },

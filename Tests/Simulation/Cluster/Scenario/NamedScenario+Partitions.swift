@@ -8,7 +8,7 @@ extension NamedScenario {
         NamedScenario(name: "a partition of a minute heals by itself") { scenario, random in
             scenario.begin(&random)
             scenario.add(
-                .cut(Cut(from: [0, 1], to: [2, 3, 4])),
+                .cut(NetworkPartition(from: [0, 1], to: [2, 3, 4])),
                 .pass(.seconds(30)),
                 .decide(0, subject: 0, isTakenBack: false),
                 .decide(3, subject: 0, isTakenBack: false),
@@ -28,7 +28,7 @@ extension NamedScenario {
             scenario.interval = 500_000
             scenario.begin(&random)
             scenario.add(
-                .cut(Cut(from: Set(0..<10), to: Set(10..<20))),
+                .cut(NetworkPartition(from: Set(0..<10), to: Set(10..<20))),
                 .pass(.seconds(30)),
                 .decide(3, subject: 0, isTakenBack: false),
                 .decide(17, subject: 0, isTakenBack: false),
@@ -38,7 +38,7 @@ extension NamedScenario {
         },
         NamedScenario(name: "every node alone for a while") { scenario, random in
             scenario.begin(&random)
-            for host in 0..<5 { scenario.add(.cut(Cut(from: [host], to: Set(0..<5).subtracting([host])))) }
+            for host in 0..<5 { scenario.add(.cut(NetworkPartition(from: [host], to: Set(0..<5).subtracting([host])))) }
             scenario.add(
                 .pass(.seconds(20)),
                 .decide(1, subject: 0, isTakenBack: false),
@@ -51,7 +51,7 @@ extension NamedScenario {
         NamedScenario(name: "a node is heard and hears nothing") { scenario, random in
             scenario.begin(&random)
             scenario.add(
-                .cut(Cut(from: [0, 1, 2, 4], to: [3], isOneWay: true)),
+                .cut(NetworkPartition(from: [0, 1, 2, 4], to: [3], isOneWay: true)),
                 .pass(.seconds(12)),
                 .heal,
                 .settle(.heal, within: .seconds(5))
@@ -60,7 +60,7 @@ extension NamedScenario {
         NamedScenario(name: "a node hears and is not heard") { scenario, random in
             scenario.begin(&random)
             scenario.add(
-                .cut(Cut(from: [3], to: [0, 1, 2, 4], isOneWay: true)),
+                .cut(NetworkPartition(from: [3], to: [0, 1, 2, 4], isOneWay: true)),
                 .pass(.seconds(12)),
                 .heal,
                 .settle(.heal, within: .seconds(5))
@@ -69,7 +69,7 @@ extension NamedScenario {
         NamedScenario(name: "two that cannot reach each other do not give each other up") { scenario, random in
             scenario.begin(&random)
             scenario.add(
-                .harmlessCut(Cut(from: [2], to: [3])),
+                .harmlessCut(NetworkPartition(from: [2], to: [3])),
                 .pass(.seconds(15)),
                 .decide(2, subject: 0, isTakenBack: false),
                 .facts(3),
@@ -83,7 +83,7 @@ extension NamedScenario {
             random in
             scenario.begin(&random)
             scenario.add(
-                .cut(Cut(from: [3, 4], to: [0, 1, 2])),
+                .cut(NetworkPartition(from: [3, 4], to: [0, 1, 2])),
                 .pass(.seconds(9)),
                 .crash(4),
                 .pass(.milliseconds(Int64(random.below(1_500)))),
@@ -94,7 +94,7 @@ extension NamedScenario {
         NamedScenario(name: "a member that leaves during a partition is gone on both sides") { scenario, random in
             scenario.begin(&random)
             scenario.add(
-                .cut(Cut(from: [3, 4], to: [0, 1, 2])),
+                .cut(NetworkPartition(from: [3, 4], to: [0, 1, 2])),
                 .pass(.seconds(10)),
                 .leave(4),
                 .pass(.seconds(2)),
@@ -107,7 +107,7 @@ extension NamedScenario {
             for _ in 0..<12 {
                 let host = random.below(5)
                 scenario.add(
-                    .cut(Cut(from: [host], to: Set(0..<5).subtracting([host]))),
+                    .cut(NetworkPartition(from: [host], to: Set(0..<5).subtracting([host]))),
                     .pass(.milliseconds(Int64(300 + random.below(2_700)))),
                     .heal,
                     .pass(.milliseconds(Int64(random.below(1_500))))

@@ -8,7 +8,7 @@ extension NamedScenario {
         NamedScenario(name: "a node without UDP is seen through TCP, and nothing flaps") { scenario, random in
             scenario.begin(&random)
             scenario.add(
-                .harmlessCut(Cut(from: [3], to: [0, 1, 2, 4], transport: .udp)),
+                .harmlessCut(NetworkPartition(from: [3], to: [0, 1, 2, 4], transport: .udp)),
                 .pass(.seconds(15)),
                 .check("everybody sees that only TCP reaches it") { simulation in
                     [0, 1, 2, 4].allSatisfy { simulation.sees(3, throughTCPOnly: true, at: $0) }
@@ -28,7 +28,7 @@ extension NamedScenario {
         NamedScenario(name: "a cluster without TCP keeps its members and tells its news") { scenario, random in
             scenario.begin(&random)
             scenario.add(
-                .harmlessCut(Cut(from: Set(0..<5), to: Set(0..<5), transport: .tcp)),
+                .harmlessCut(NetworkPartition(from: Set(0..<5), to: Set(0..<5), transport: .tcp)),
                 .decide(0, subject: 0, isTakenBack: false),
                 .facts(3),
                 .opinions(2),

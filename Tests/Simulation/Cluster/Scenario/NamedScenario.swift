@@ -13,7 +13,7 @@ struct NamedScenario: Sendable {
 
     /// Builds the scenario for a seed, by default with five nodes.
     func scenario(seed: UInt64) -> ClusterScenario {
-        var random = SeededGenerator(seed: seed &+ Mixing.hash(name))
+        var random = SeededGenerator(seed: seed &+ HashMixer.hash(name))
         var scenario = ClusterScenario(name: name, seed: seed, hostCount: 5, seeds: [0, 1])
         scenario.quality.loss = random.below(2) == 0 ? 0 : 0.02
         fill(&scenario, &random)

@@ -92,7 +92,7 @@ struct ScenarioGenerator {
             settle(.stop)
         case .partition, .oneWay, .udpCut: cut(kind)
         case .tcpCut:
-            add(.harmlessCut(Cut(from: [someHost], to: Set(0..<scenario.hostCount), transport: .tcp)))
+            add(.harmlessCut(NetworkPartition(from: [someHost], to: Set(0..<scenario.hostCount), transport: .tcp)))
             change()
             pass(500...3_000)
             add(.heal)
@@ -163,7 +163,7 @@ struct ScenarioGenerator {
     private mutating func cut(_ kind: Disturbance) {
         let hosts = Array(0..<scenario.hostCount).shuffled(using: &random)
         let size = kind == .udpCut ? 1 : 1 + random.below(max(1, scenario.hostCount - 1))
-        var cut = Cut(from: Set(hosts.prefix(size)), to: Set(hosts.dropFirst(size)))
+        var cut = NetworkPartition(from: Set(hosts.prefix(size)), to: Set(hosts.dropFirst(size)))
         cut.isOneWay = kind == .oneWay
         if kind == .udpCut { cut.transport = .udp }
         if kind == .oneWay, random.below(2) == 0 { cut.transport = .udp }
@@ -210,7 +210,7 @@ struct ScenarioGenerator {
         add(.junk(.noise, 0))
         pass(300...1_000)
         for _ in 0...random.below(3) {
-            var kinds = Attack.Kind.allCases
+            var kinds = SimulatedAttacker.Kind.allCases
             if scenario.isSealed { kinds.removeAll { $0 == .invented } }
             add(.junk(kinds[random.below(kinds.count)], 20 + random.below(120)))
             pass(50...400)
@@ -229,7 +229,7 @@ struct ScenarioGenerator {
 
     private mutating func add(_ step: ScenarioStep) { scenario.steps.append(step) }
 
-    private mutating func settle(_ claim: Claim) { add(.settle(claim, within: .seconds(5))) }
+    private mutating func settle(_ claim: ConvergenceTrigger) { add(.settle(claim, within: .seconds(5))) }
 
     private mutating func pass(_ milliseconds: ClosedRange<Int>) {
         let extra = random.below(milliseconds.upperBound - milliseconds.lowerBound + 1)

@@ -2,7 +2,7 @@ import Health
 
 /// The first release's rule, which coexists with the current one during upgrades: the majority of checkers decides,
 /// regardless of local results.
-struct FormerVerdict: SimulatedVerdict {
+struct LegacyHealthState: SimulatedHealthState {
     static let candidateCount = CheckerAssignment.checkerCount
 
     private struct Record {
@@ -15,12 +15,12 @@ struct FormerVerdict: SimulatedVerdict {
     private(set) var state = CheckHistory.State.unchecked
     private(set) var isChecking = false
     private let own: String
-    private let timing: ClusterVerdict.Timing
+    private let timing: ClusterHealthState.Timing
     private var records: [Record] = []
     private var checkers: [String] = []
     private var silentSince: Duration?
 
-    init(own: String, timing: ClusterVerdict.Timing, now: Duration) {
+    init(own: String, timing: ClusterHealthState.Timing, now: Duration) {
         self.own = own
         self.timing = timing
         silentSince = now
@@ -32,22 +32,22 @@ struct FormerVerdict: SimulatedVerdict {
         return [stale, silence].compactMap { $0 }.min()
     }
 
-    func ownObservation(now: Duration) -> ClusterVerdict.Observation? {
+    func ownObservation(now: Duration) -> ClusterHealthState.Observation? {
         records.first { $0.member == own }.map {
             .init(isUp: $0.isUp, streak: $0.streak, age: now - $0.checkedAt)
         }
     }
 
-    mutating func assigned(to checkers: [String], without: Set<String>, now: Duration) -> ClusterVerdict.Change {
+    mutating func assigned(to checkers: [String], without: Set<String>, now: Duration) -> ClusterHealthState.Change {
         self.checkers = checkers
         return settle(now: now)
     }
 
     mutating func heard(
         from member: String,
-        _ observation: ClusterVerdict.Observation,
+        _ observation: ClusterHealthState.Observation,
         now: Duration
-    ) -> ClusterVerdict.Change {
+    ) -> ClusterHealthState.Change {
         keep(
             Record(
                 member: member,
@@ -59,25 +59,25 @@ struct FormerVerdict: SimulatedVerdict {
         return settle(now: now)
     }
 
-    mutating func checked(_ history: CheckHistory, now: Duration) -> ClusterVerdict.Change {
+    mutating func checked(_ history: CheckHistory, now: Duration) -> ClusterHealthState.Change {
         guard isChecking else { return .none }
         keep(Record(member: own, isUp: history.state == .up, streak: history.confirmations, checkedAt: now))
         return settle(now: now)
     }
 
-    mutating func gone(_ member: String, now: Duration) -> ClusterVerdict.Change {
+    mutating func gone(_ member: String, now: Duration) -> ClusterHealthState.Change {
         records.removeAll { $0.member == member }
         return settle(now: now)
     }
 
-    mutating func tick(now: Duration) -> ClusterVerdict.Change { settle(now: now) }
+    mutating func tick(now: Duration) -> ClusterHealthState.Change { settle(now: now) }
 
     private mutating func keep(_ record: Record) {
         records.removeAll { $0.member == record.member }
         records.append(record)
     }
 
-    private mutating func settle(now: Duration) -> ClusterVerdict.Change {
+    private mutating func settle(now: Duration) -> ClusterHealthState.Change {
         records.removeAll { now - $0.checkedAt >= timing.freshFor }
         silentSince = records.contains { $0.member != own } ? nil : silentSince ?? now
         let wasChecking = isChecking
@@ -105,7 +105,7 @@ struct FormerVerdict: SimulatedVerdict {
     // Features that the first release lacked.
     var isDoubtful: Bool { false }
     mutating func served(now: Duration) {}
-    mutating func failed(now: Duration) -> ClusterVerdict.Change { .none }
-    mutating func needed(_ isNeeded: Bool, now: Duration) -> ClusterVerdict.Change { .none }
-    func tell(_ members: inout FaultyMembers) {}
+    mutating func failed(now: Duration) -> ClusterHealthState.Change { .none }
+    mutating func needed(_ isNeeded: Bool, now: Duration) -> ClusterHealthState.Change { .none }
+    func tell(_ members: inout FaultyMemberDetector) {}
 }

@@ -17,13 +17,13 @@ final class CompressedBody {
     ///
     /// A body without a reservation is compressed in one call.
     private var isReserved = true
-    private let kind: CompressionLane.Kind
-    private let lane: CompressionLane
+    private let kind: CompressionScheduler.EncoderKind
+    private let lane: CompressionScheduler
     /// Nil once the exchange has ended.
     private var exchange: Exchange?
     private var waiting: [ByteBuffer] = []
     /// Nil if the response is not expected to repeat.
-    private var repeated: RepeatedBody?
+    private var repeated: CompressionCacheCursor?
     /// The unsent part of a cache hit, or nil if the encoder produces the output.
     private var storedRest: ByteBuffer?
     /// Whether the encoder may have buffered input.
@@ -36,12 +36,12 @@ final class CompressedBody {
     /// Returns nil if the event loop's encoder memory is exhausted.
     ///
     /// `key` is the ``StoredBodies`` key, or nil to bypass the cache.
-    init?(of exchange: Exchange, _ kind: CompressionLane.Kind, key: Int?, in lane: CompressionLane) {
+    init?(of exchange: Exchange, _ kind: CompressionScheduler.EncoderKind, key: Int?, in lane: CompressionScheduler) {
         guard lane.reserve(kind) else { return nil }
         self.kind = kind
         self.lane = lane
         self.exchange = exchange
-        self.repeated = key.flatMap { RepeatedBody(key: $0, in: lane.stored) }
+        self.repeated = key.flatMap { CompressionCacheCursor(key: $0, in: lane.stored) }
     }
 
     /// Releases all resources when the exchange ends.
@@ -145,7 +145,7 @@ final class CompressedBody {
     }
 
     /// Compresses some bytes and writes the result as a chunk.
-    private func write(_ part: ByteBuffer, _ purpose: EncodingPurpose, to output: inout ByteBuffer) {
+    private func write(_ part: ByteBuffer, _ purpose: FlushMode, to output: inout ByteBuffer) {
         let encoder = self.encoder ?? self.lane.take(self.kind)
         self.encoder = encoder
         self.lane.scratch.clear()

@@ -5,9 +5,9 @@ import NIOCore
 import Routing
 
 /// Decides whether and how responses are compressed.
-enum Compressing {
+enum CompressionFilter {
     /// Decides whether to compress the response whose head was just written at `start`, and adjusts that head.
-    static func begin(_ exchange: Exchange, _ rules: AnswerRules, _ output: inout ByteBuffer, from start: Int) {
+    static func begin(_ exchange: Exchange, _ rules: ResponsePolicy, _ output: inout ByteBuffer, from start: Int) {
         guard let compression = rules.compression else { return }
         // Read the head in place: a slice would make the write below copy the whole buffer.
         let verdict = output.withUnsafeReadableBytes { [offset = start - output.readerIndex] bytes in
@@ -28,9 +28,9 @@ enum Compressing {
         _ head: UnsafeRawBufferPointer,
         by compression: CompressionRules,
         level: Int
-    ) -> CompressionRules.Verdict {
+    ) -> CompressionRules.Action {
         let hasBody = !exchange.answerBody.isComplete
-        func verdict(_ coding: ContentCoding?) -> CompressionRules.Verdict {
+        func verdict(_ coding: ContentCoding?) -> CompressionRules.Action {
             compression.verdict(on: head, coding: coding, hasBody: hasBody, known: self.knownTags(of: exchange))
         }
         let wanted = verdict(hasBody || exchange.method == .head ? exchange.coding : nil)
@@ -43,7 +43,7 @@ enum Compressing {
         let parser = exchange.parser
         guard parser.hasField(named: "if-none-match", in: raw) || parser.hasField(named: "if-match", in: raw),
             let head = exchange.requestHead,
-            let restored = head.withUnsafeReadableBytes({ EncodedTag.restored($0) })
+            let restored = head.withUnsafeReadableBytes({ CompressedETag.restored($0) })
         else { return }
         exchange.useExtras().knownTags = self.knownTags(of: exchange)
         exchange.requestHead = ByteBuffer(bytes: restored)
@@ -52,18 +52,18 @@ enum Compressing {
     /// Returns the client's `If-None-Match` value.
     private static func knownTags(of exchange: Exchange) -> [UInt8] {
         if let known = exchange.extras?.knownTags { return known }
-        return exchange.requestHead?.withUnsafeReadableBytes { FieldLines.list(of: "if-none-match", in: $0) } ?? []
+        return exchange.requestHead?.withUnsafeReadableBytes { HeaderLines.list(of: "if-none-match", in: $0) } ?? []
     }
 
     /// Starts compressing the body, or returns false if encoder memory is exhausted.
     private static func beginBody(of exchange: Exchange, _ head: UnsafeRawBufferPointer, level: Int) -> Bool {
         guard let coding = exchange.coding else { return false }
         // Server-sent event streams are long-lived and may be many, so they use low-memory encoders.
-        let type = FieldLines(head).first { $0.isNamed("content-type") }
+        let type = HeaderLines(head).first { $0.isNamed("content-type") }
         let isSmall = type?.value.starts(with: "text/event-stream".utf8) == true
-        let kind = CompressionLane.Kind(coding: coding, level: level, isSmall: isSmall)
+        let kind = CompressionScheduler.EncoderKind(coding: coding, level: level, isSmall: isSmall)
         let pool = exchange.pool?.settings.name
-        let key = isSmall ? nil : StoredBodies.key(of: head, from: pool, kind: kind)
+        let key = isSmall ? nil : CompressionCache.key(of: head, from: pool, kind: kind)
         let body = CompressedBody(of: exchange, kind, key: key, in: exchange.worker.compression)
         if let body { exchange.useExtras().compressed = body }
         return body != nil

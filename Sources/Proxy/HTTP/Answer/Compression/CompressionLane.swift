@@ -5,7 +5,7 @@ import NIOCore
 /// Limits the compression work per event loop iteration, so that other connections are not starved.
 ///
 /// Confined to its event loop.
-final class CompressionLane {
+final class CompressionScheduler {
     /// The budget per iteration at the fastest level, which takes almost a millisecond.
     ///
     /// With a smaller budget, subsequent requests reach the backends one at a time, each causing a wakeup.
@@ -22,17 +22,17 @@ final class CompressionLane {
     /// The bodies queued for later iterations, oldest first.
     private var waiting: [CompressedBody] = []
     private var isRoundDue = false
-    private(set) var spares: [(kind: Kind, encoder: any BodyEncoder)] = []
+    private(set) var spares: [(kind: EncoderKind, encoder: any BodyEncoder)] = []
     /// The memory size of each encoder kind used so far.
-    private var sizes: [Kind: Int] = [:]
+    private var sizes: [EncoderKind: Int] = [:]
     /// The encoder memory reserved by responses in progress.
     private(set) var heldBytes = 0
     /// The output buffer shared by all encoders.
     var scratch = ByteBuffer()
-    let stored = StoredBodies()
+    let stored = CompressionCache()
 
     /// The settings that must match for an encoder to be reused.
-    struct Kind: Hashable {
+    struct EncoderKind: Hashable {
         let coding: ContentCoding
         let level: Int
         /// Whether the encoder uses little memory; see ``BodyEncoder``.
@@ -41,7 +41,7 @@ final class CompressionLane {
         /// The CPU cost per byte relative to the fastest level.
         var cost: Int { self.level < 3 && !self.isSmall ? 1 : self.level < 4 ? 4 : self.level < 7 ? 12 : 24 }
 
-        var bytesInTurn: Int { CompressionLane.turnMax / self.cost }
+        var bytesInTurn: Int { CompressionScheduler.turnMax / self.cost }
 
         fileprivate func makeEncoder() -> (any BodyEncoder)? {
             self.coding.encoder(level: self.level, isSmall: self.isSmall)
@@ -55,7 +55,7 @@ final class CompressionLane {
     /// Reserves memory for an encoder until ``release(_:)``.
     ///
     /// Returns false at the memory limit.
-    func reserve(_ kind: Kind) -> Bool {
+    func reserve(_ kind: EncoderKind) -> Bool {
         guard self.heldBytes < Self.heldBytesMax else { return false }
         if self.sizes[kind] == nil, let first = kind.makeEncoder() {
             self.sizes[kind] = first.heldBytes
@@ -67,14 +67,14 @@ final class CompressionLane {
     }
 
     /// Releases a reservation.
-    func release(_ kind: Kind) { self.heldBytes -= self.sizes[kind] ?? 0 }
+    func release(_ kind: EncoderKind) { self.heldBytes -= self.sizes[kind] ?? 0 }
 
     /// Returns an encoder.
     ///
     /// The caller must have a reservation, or recycle the encoder immediately.
     ///
     /// Responses take one only when they run, so queued responses share a few encoders, which stay in the CPU cache.
-    func take(_ kind: Kind) -> any BodyEncoder {
+    func take(_ kind: EncoderKind) -> any BodyEncoder {
         if let index = self.spares.lastIndex(where: { $0.kind == kind }) {
             return self.spares.remove(at: index).encoder
         }
@@ -83,11 +83,11 @@ final class CompressionLane {
     }
 
     /// Resets an encoder and keeps it for reuse.
-    func giveBack(_ encoder: any BodyEncoder, _ kind: Kind) {
+    func giveBack(_ encoder: any BodyEncoder, _ kind: EncoderKind) {
         if encoder.begin() { self.keep(encoder, kind) }
     }
 
-    private func keep(_ encoder: any BodyEncoder, _ kind: Kind) {
+    private func keep(_ encoder: any BodyEncoder, _ kind: EncoderKind) {
         if self.spares.count == Self.spareMax { self.spares.removeFirst() }
         self.spares.append((kind, encoder))
     }
@@ -95,13 +95,13 @@ final class CompressionLane {
     // MARK: Iterations
 
     /// Returns how many bytes may still be compressed in this iteration, or 0 if too few to be worthwhile.
-    func room(for kind: Kind) -> Int {
+    func room(for kind: EncoderKind) -> Int {
         let room = (Self.turnMax - self.spent) / kind.cost
         return room < min(Self.partMin, kind.bytesInTurn) ? 0 : room
     }
 
     /// Charges compressed bytes to this iteration's budget.
-    func spend(_ bytes: Int, by kind: Kind) {
+    func spend(_ bytes: Int, by kind: EncoderKind) {
         self.spent += bytes * kind.cost
         self.expectRound()
     }

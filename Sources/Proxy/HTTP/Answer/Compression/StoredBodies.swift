@@ -5,7 +5,7 @@ import NIOCore
 ///
 /// The key only selects a candidate. Cached output is used only if the response is byte-for-byte identical. Confined to
 /// its event loop.
-final class StoredBodies {
+final class CompressionCache {
     static let bodySizeMax = 1 << 20
     /// The limit on the total size of uncompressed and compressed bodies.
     static let heldBytesMax = 8 << 20
@@ -36,14 +36,14 @@ final class StoredBodies {
     ///
     /// The key includes the pool name: timing reveals whether a response starts like a cached one, which must not leak
     /// to other pools.
-    static func key(of head: UnsafeRawBufferPointer, from pool: String?, kind: CompressionLane.Kind) -> Int? {
-        guard let version = FieldLines.list(of: "etag", in: head) ?? FieldLines.list(of: "last-modified", in: head)
+    static func key(of head: UnsafeRawBufferPointer, from pool: String?, kind: CompressionScheduler.EncoderKind) -> Int? {
+        guard let version = HeaderLines.list(of: "etag", in: head) ?? HeaderLines.list(of: "last-modified", in: head)
         else { return nil }
         var hasher = Hasher()
         hasher.combine(pool)
         hasher.combine(kind)
         version.withUnsafeBytes { hasher.combine(bytes: $0) }
-        FieldLines.list(of: "content-length", in: head)?.withUnsafeBytes { hasher.combine(bytes: $0) }
+        HeaderLines.list(of: "content-length", in: head)?.withUnsafeBytes { hasher.combine(bytes: $0) }
         return hasher.finalize()
     }
 
@@ -86,26 +86,26 @@ final class StoredBodies {
 }
 
 /// Compares a streaming response with a cached body, or records it for the cache.
-struct RepeatedBody {
+struct CompressionCacheCursor {
     private enum State {
         /// The first `count` bytes match the cached body.
-        case comparing(StoredBodies.Body, count: Int)
-        case recording(StoredBodies.Body)
+        case comparing(CompressionCache.Body, count: Int)
+        case recording(CompressionCache.Body)
         case over
     }
 
-    private let store: StoredBodies
+    private let store: CompressionCache
     private let key: Int
     private var state: State
 
     /// Nil where there is nothing to compare with, and nothing to store.
-    init?(key: Int, in store: StoredBodies) {
+    init?(key: Int, in store: CompressionCache) {
         (self.key, self.store) = (key, store)
         if let body = store.body(at: key) {
             self.state = .comparing(body, count: 0)
         } else {
             guard store.beginRecording(of: key) else { return nil }
-            self.state = .recording(StoredBodies.Body())
+            self.state = .recording(CompressionCache.Body())
         }
     }
 
@@ -119,7 +119,7 @@ struct RepeatedBody {
             }
             self.stopComparing(waiting: &waiting)
         case .recording(let body):
-            if body.plain.readableBytes + piece.readableBytes > StoredBodies.bodySizeMax {
+            if body.plain.readableBytes + piece.readableBytes > CompressionCache.bodySizeMax {
                 self.end(isWhole: false)
             } else {
                 body.plain.writeImmutableBuffer(piece)
